@@ -163,7 +163,7 @@ impl ChainCopy {
         Ok((Self::new(folder, facts, entries, aborted), confirmed_ms))
     }
 
-    /// Reads like [`crate::RemotePartition::read_range`]. Fails if a file is damaged, or was replaced.
+    /// Reads like [`crate::RemoteLogReader::read_range`]. Fails if a file is damaged, or was replaced.
     pub async fn read(
         self: Arc<Self>,
         offsets: Range<Offset>,

@@ -1,4 +1,4 @@
-//! The parts of a round of compaction in the bucket. `partition/compacting.rs` runs the round.
+//! The parts of a round of compaction in the bucket. `partition/compactor.rs` runs the round.
 //!
 //! 1. [`plan`] says whether a round is due, and where it ends.
 //! 2. [`scan`] passes all keys to [`newest`], which marks the overwritten records in [`dead`].
@@ -10,9 +10,9 @@ pub(crate) mod audit;
 pub(crate) mod dead;
 pub(crate) mod download;
 pub(crate) mod filter;
+pub(crate) mod new_segment;
 pub(crate) mod newest;
 pub(crate) mod options;
-pub(crate) mod piece;
 pub(crate) mod plan;
 pub(crate) mod prefetch;
 pub(crate) mod scan;

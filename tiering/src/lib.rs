@@ -56,8 +56,12 @@ pub use manifest::{
 };
 pub use metrics::{TieringMetrics, TopicLabel};
 pub use partition::id::RemotePartitionId;
-pub use partition::reading::PreparedRead;
-pub use partition::{ChainObject, MergeLimits, RemotePartition, Staged, SweepListing};
+
+pub use partition::{
+    ChainObject, Compactor, Deleter, MergeLimits, Merger, PartitionChain, PreparedRead,
+    ProducerStore, RemoteLogReader, RemotePartition, RemoteTable, Repairer, Replacer, Retention,
+    Scrubber, Staged, StorageClassMover, SweepListing, Sweeper, Uploader,
+};
 pub use prices::{ParsePricesError, Prices};
 pub use read::chunk_cache::trim_disk_cache;
 pub use read::collector::RemoteRead;

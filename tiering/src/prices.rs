@@ -25,7 +25,7 @@ impl Prices {
     }
 
     /// Returns the fees for this many small writes and reads.
-    pub fn requests(&self, [writes, reads]: [f64; 2]) -> f64 {
+    pub fn requests(&self, writes: f64, reads: f64) -> f64 {
         writes * self.request(Op::Put, 0) + reads * self.request(Op::Get, 0)
     }
 

@@ -16,7 +16,7 @@ pub use strandline_log::{AbortedTransaction, EpochStart};
 
 pub(crate) use outline::SegmentOutline;
 pub(crate) use reader::SegmentTail;
-pub(crate) use writer::{Extras, SegmentObjectWriter, SegmentSummary, WriterOptions};
+pub(crate) use writer::{SegmentMetadata, SegmentObjectWriter, SegmentSummary, WriterOptions};
 
 /// Default size of a checksum block, in bytes.
 pub const BLOCK_BYTES: u32 = 256 * 1024;

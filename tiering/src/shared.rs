@@ -13,38 +13,55 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::manifest::SealedLists;
 use crate::manifest::chain::{ChainIdentity, ChainOptions};
+use crate::metrics::TieringMetrics;
 use crate::partition::id::RemotePartitionId;
 use crate::read::fetcher::Fetcher;
 use crate::read::read_ahead::ReadAhead;
 use crate::segment_object::WriterOptions;
-use crate::upload::Transfers;
+use crate::upload::{SegmentCopier, Transfers};
 
 /// State shared by all partitions.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    pub(crate) fetcher: Fetcher,
+    pub(crate) fetcher: Arc<Fetcher>,
+    pub(crate) metrics: Arc<TieringMetrics>,
     pub(crate) costs: Arc<Costs>,
-    pub(crate) transfers: Transfers,
+    pub(crate) transfers: Arc<Transfers>,
     pub(crate) uploads: Background,
     pub(crate) lists: Arc<SealedLists>,
     pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) chain_options: ChainOptions,
     pub(crate) writer_options: WriterOptions,
-    pub(crate) delete_grace_ms: i64,
+
     pub(crate) max_pending_deletes: usize,
     /// Limits the partitions that change storage classes at once, so that uploads keep their turns.
-    pub(crate) class_changes: Semaphore,
+    pub(crate) class_changes: Arc<Semaphore>,
     pub(crate) cluster_id: String,
     pub(crate) node_id: BrokerId,
     pub(crate) writer_id: Uuid,
     pub(crate) is_locked: AtomicBool,
     /// Whether all brokers can read a state of the producers that has parts.
-    pub(crate) has_producer_parts: AtomicBool,
+    pub(crate) has_producer_parts: Arc<AtomicBool>,
 }
 
 impl Shared {
     pub(crate) fn keys(&self, id: &RemotePartitionId) -> Result<PartitionKeys, TieringError> {
         PartitionKeys::new(&self.cluster_id, id.topic_id, id.partition)
+    }
+
+    pub(crate) fn copier(
+        &self,
+        id: &RemotePartitionId,
+        keys: &Arc<PartitionKeys>,
+    ) -> SegmentCopier {
+        SegmentCopier {
+            bucket: Arc::clone(&self.fetcher.bucket),
+            keys: Arc::clone(keys),
+            topic_id: id.topic_id,
+            partition: id.partition,
+            options: self.writer_options,
+            transfers: Arc::clone(&self.transfers),
+        }
     }
 
     pub(crate) fn identity(&self, id: &RemotePartitionId) -> ChainIdentity {

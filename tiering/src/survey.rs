@@ -19,7 +19,7 @@ pub struct Survey {
     pub partitions: Vec<SurveyedPartition>,
     /// The tables that have objects.
     pub tables: BTreeSet<TableKeys>,
-    /// Each partition's objects, for [`crate::RemotePartition::unlisted`].
+    /// Each partition's objects, for [`crate::Scrubber::unlisted`].
     pub fingerprints: BTreeMap<(TopicId, i32), Vec<u32>>,
 }
 
@@ -137,6 +137,6 @@ impl RemoteTier {
             .await?;
         let epoch = partition.view().manifest().leader_epoch.saturating_add(1);
         leadership.begin(epoch);
-        partition.delete_all(epoch, now_ms).await
+        partition.deleter().delete_all(epoch, now_ms).await
     }
 }

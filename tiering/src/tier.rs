@@ -210,7 +210,7 @@ impl RemoteTierOptions {
 /// The cold tier of a broker; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct RemoteTier {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl RemoteTier {
@@ -229,14 +229,15 @@ impl RemoteTier {
         let shared = Shared {
             read_ahead: ReadAhead::new(fetcher.clone(), options.read_ahead_max_bytes),
             writer_options: fetcher.writer_options,
-            fetcher,
+            metrics: Arc::new(fetcher.metrics.clone()),
+            fetcher: Arc::new(fetcher),
             costs,
-            transfers: Transfers::new(
+            transfers: Arc::new(Transfers::new(
                 options.upload_memory_bytes,
                 options.max_put_bytes,
                 options.upload_connections,
                 options.uploads.clone(),
-            ),
+            )),
             uploads: options.uploads,
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),
             chain_options: ChainOptions {
@@ -246,14 +247,13 @@ impl RemoteTier {
                 keep_manifests: options.keep_manifests,
                 manifest_grace: options.manifest_grace,
             },
-            delete_grace_ms: options.delete_grace_ms,
             max_pending_deletes: options.max_pending_deletes,
-            class_changes: Semaphore::new(CLASS_CHANGES),
+            class_changes: Arc::new(Semaphore::new(CLASS_CHANGES)),
             cluster_id: options.cluster_id,
             node_id: options.node_id,
             writer_id: random_uuid(),
             is_locked: AtomicBool::new(false),
-            has_producer_parts: AtomicBool::new(false),
+            has_producer_parts: Arc::default(),
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -270,12 +270,12 @@ impl RemoteTier {
         if self.is_locked() {
             return Err(TieringError::Locked);
         }
-        RemotePartition::open(Arc::clone(&self.shared), id, leadership).await
+        RemotePartition::open(&self.shared, id, leadership).await
     }
 
     /// Opens a partition for reading, even before the bucket has passed its check.
     pub async fn peek(&self, id: RemotePartitionId) -> Result<Arc<RemotePartition>, TieringError> {
-        RemotePartition::open(Arc::clone(&self.shared), id, Leadership::default()).await
+        RemotePartition::open(&self.shared, id, Leadership::default()).await
     }
 
     /// Opens a partition of a deleted topic. If its newest manifest cannot be decoded, this first

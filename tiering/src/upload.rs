@@ -35,30 +35,31 @@ pub struct Uploaded {
     pub manifest_number: u64,
 }
 
-pub(crate) struct Uploader<'a> {
-    pub(crate) bucket: &'a Arc<Bucket>,
-    pub(crate) keys: &'a PartitionKeys,
+/// Copies ranges to segment objects of one partition, and commits nothing. Kafka's counterpart is
+/// `RemoteStorageManager.copyLogSegmentData`.
+#[derive(Debug)]
+pub(crate) struct SegmentCopier {
+    pub(crate) bucket: Arc<Bucket>,
+    pub(crate) keys: Arc<PartitionKeys>,
     pub(crate) topic_id: TopicId,
     pub(crate) partition: i32,
     pub(crate) options: WriterOptions,
-    pub(crate) transfers: &'a Transfers,
-    /// Whether several ranges of the partition are written at once.
-    pub(crate) is_backlog: bool,
+    pub(crate) transfers: Arc<Transfers>,
 }
 
-impl Uploader<'_> {
+impl SegmentCopier {
     /// Writes consecutive ranges concurrently. Returns the objects before the first failure, and fails
     /// only if there are none.
-    pub(crate) async fn write_all(
-        mut self,
+    pub(crate) async fn copy_all(
+        &self,
         sources: &[Arc<dyn SegmentSource>],
         leader_epoch: i32,
         now_ms: i64,
     ) -> Result<Vec<Written>, TieringError> {
-        self.is_backlog = sources.len() > 1;
+        let is_backlog = sources.len() > 1;
         let writes = sources
             .iter()
-            .map(|it| self.write(Arc::clone(it), leader_epoch, now_ms));
+            .map(|source| self.write(Arc::clone(source), is_backlog, leader_epoch, now_ms));
         let mut written = Vec::new();
         let mut useless = Vec::new();
         let mut failure = None;
@@ -79,10 +80,21 @@ impl Uploader<'_> {
             .map_or(Ok(written), Err)
     }
 
-    /// Writes the object. Commit the returned entry only after [`Uploader::verify`] succeeds.
-    pub(crate) async fn write(
+    /// Writes the object. Commit the returned entry only after [`SegmentCopier::verify`] succeeds.
+    pub(crate) async fn copy(
         &self,
         source: Arc<dyn SegmentSource>,
+        leader_epoch: i32,
+        now_ms: i64,
+    ) -> Result<(SegmentEntry, SegmentSummary), TieringError> {
+        self.write(source, false, leader_epoch, now_ms).await
+    }
+
+    /// `is_backlog` says whether several ranges of the partition are written at once.
+    async fn write(
+        &self,
+        source: Arc<dyn SegmentSource>,
+        is_backlog: bool,
         leader_epoch: i32,
         now_ms: i64,
     ) -> Result<(SegmentEntry, SegmentSummary), TieringError> {
@@ -95,10 +107,10 @@ impl Uploader<'_> {
         let key = self.keys.segment(&name);
         let options = self.options.for_size(source.size_in_bytes());
         let writer = SegmentObjectWriter::new(options, self.topic_id, self.partition, base_offset);
-        let bucket = Arc::clone(self.bucket);
+        let bucket = Arc::clone(&self.bucket);
         let summary = self
             .transfers
-            .send(bucket, key, source, writer, self.is_backlog)
+            .send(bucket, key, source, writer, is_backlog)
             .await?;
         Ok((entry(name, &summary, now_ms), summary))
     }

@@ -20,7 +20,7 @@ pub(crate) fn has_table_files(broker: &Broker, topic_id: TopicId) -> bool {
     let mut chains = led
         .filter(|it| it.log.topic_id() == topic_id)
         .filter_map(|it| it.chain().get());
-    chains.any(|it| matches!(it.table(), Ok(Some(state)) if state.has_files()))
+    chains.any(|it| matches!(it.table().state(), Ok(Some(state)) if state.has_files()))
 }
 
 /// Returns the topics that would get a new deadline if this resource of brokers had the `wanted` settings.

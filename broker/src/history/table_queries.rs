@@ -53,7 +53,7 @@ pub(crate) async fn current_state(
             origin: origin(
                 broker,
                 config,
-                &remote.table_keys(),
+                &remote.table().keys(),
                 request.catalog.as_deref(),
             )?,
             allows_misfits: request.allows_misfits,
@@ -71,7 +71,7 @@ pub(crate) async fn current_state(
 /// Describes what a partition's rows lack.
 fn share(remote: &RemotePartition, config: &TopicConfig) -> Result<StateQuery, Refusal> {
     let view = remote.view();
-    let state = remote.table().map_err(unavailable)?;
+    let state = remote.table().state().map_err(unavailable)?;
     // Until the partition joins its table, all tiered records await their conversion.
     let end = view.end_offset().unwrap_or(0);
     let history_end = state.as_ref().map_or(end, |it| it.history_end.min(end));
@@ -124,13 +124,13 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
         .filter(|it| *it > 0)
         .unwrap_or(i64::MAX)
         .min(config.segment_ms);
-    let requests = monthly_requests(
+    let [writes, reads] = monthly_requests(
         all.len(),
         delay_ms,
         config.strandline_table_iceberg_enable.then_some(iceberg),
     );
     Some(TableCost {
-        fees: broker.replicas.tier()?.prices().requests(requests),
+        fees: broker.replicas.tier()?.prices().requests(writes, reads),
         partitions: all.len(),
         delay_ms,
     })

@@ -108,7 +108,7 @@ impl Tables {
         let topic = Table::of(partition, &self.0)?
             .exchange
             .lock()
-            .table(&self.0.lake, remote.table_keys());
+            .table(&self.0.lake, remote.table().keys());
         let log = LoggedTransactions(partition, &self.0.host.io);
         let settings = table_settings(&partition.config(), self.0.level());
         Some(current_state(&topic, remote, &log, settings.decoding.value, query).await)

@@ -60,16 +60,19 @@ impl Committed {
         transactions: &impl Transactions,
         offsets: Range<Offset>,
     ) -> Result<(Self, u64), LakeError> {
-        let read = remote.read_range(offsets.clone(), READ_BYTES, true).await?;
+        let read = remote
+            .reader()
+            .read_range(offsets.clone(), READ_BYTES, true)
+            .await?;
         let offsets = offsets.start..offsets.end.min(read.end_offset);
         if offsets.is_empty() {
             return Err(LakeError::corrupt(
-                &remote.manifests_key(),
+                &remote.chain().manifests_key(),
                 format!("no batch follows {}", offsets.start),
             ));
         }
-        let batches =
-            split(&read.parts).map_err(|it| LakeError::corrupt(&remote.manifests_key(), it))?;
+        let batches = split(&read.parts)
+            .map_err(|it| LakeError::corrupt(&remote.chain().manifests_key(), it))?;
         Self::of(batches, transactions, offsets).await
     }
 

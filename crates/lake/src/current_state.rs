@@ -106,7 +106,7 @@ async fn newest_row(
     remote: &RemotePartition,
     lists_fields: bool,
 ) -> Result<Option<KeyedRow>, LakeError> {
-    let mut files = remote.table()?.unwrap_or_default().files;
+    let mut files = remote.table().state()?.unwrap_or_default().files;
     files.retain(|it| !it.is_lost);
     files.sort_by_key(|it| it.last_offset);
     let rank = |it: &KeyedRow| (it.after_fields.is_some(), it.record.offset);
@@ -118,7 +118,8 @@ async fn newest_row(
         }
         // If a merge has replaced the file, the command asks again. If it is lost, a check reports that.
         let content = remote
-            .read_table_file(file)
+            .table()
+            .read_file(file)
             .await
             .inspect_err(|_| topic.suspect())?;
         let row = topic
@@ -135,7 +136,7 @@ async fn newest_value(
     remote: &RemotePartition,
     log: &impl Transactions,
 ) -> Result<Option<Record>, LakeError> {
-    let files = remote.table()?.unwrap_or_default().files;
+    let files = remote.table().state()?.unwrap_or_default().files;
     let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
     let mut newest = None;
     let _memory = topic.lake.workers.acquire().await;

@@ -114,7 +114,8 @@ impl PartitionTable {
         let PendingUpload { offsets, batches } = upload;
         let is_ready = self.is_swept && self.ahead.is_none();
         let Some(state) = remote
-            .table()?
+            .table()
+            .state()?
             .filter(|it| is_ready && input.awaits(it, &offsets))
             .filter(|it| self.late_aborts.limit(it).is_none())
         else {
@@ -127,7 +128,9 @@ impl PartitionTable {
             .converter
             .stage(&turn, offsets.clone(), u64::MAX, Some(local), transactions)
             .await?;
-        remote.commit_table_with_upload(Some((offsets, converted.next.clone())));
+        remote
+            .table()
+            .commit_with_upload(offsets, converted.next.clone());
         self.ahead = Some(converted);
         Ok(())
     }
@@ -142,26 +145,29 @@ impl PartitionTable {
         now_ms: i64,
     ) -> Result<Progress, LakeError> {
         if let Some(converted) = self.ahead.take() {
-            remote.commit_table_with_upload(None);
-            if let Some(state) = remote.table()?.filter(|it| *it == converted.next) {
+            remote.table().cancel_commit_with_upload();
+            if let Some(state) = remote.table().state()?.filter(|it| *it == converted.next) {
                 self.late_aborts.note_clean(&state);
                 converted.count(&Turn::new(topic, remote, input, state, now_ms));
                 self.is_swept = true;
             }
         }
         self.is_swept &= !std::mem::take(&mut self.must_sweep);
-        if !self.is_swept && remote.has_table() {
+        if !self.is_swept && remote.table().exists() {
             // The last step may have failed because a deposed leader has advanced the chain.
-            remote.refresh().await?;
+            remote.chain().refresh().await?;
         }
-        let Some(state) = remote.table()? else {
+        let Some(state) = remote.table().state()? else {
             self.findings.requested = None;
             return self.begin(remote, input, now_ms).await;
         };
         let mut progress = Progress::default();
         if !self.is_swept && !state.is_publishing {
             let epoch = input.epoch;
-            remote.sweep_staged_files(&state, epoch, now_ms).await?;
+            remote
+                .table()
+                .sweep_staged_files(&state, epoch, now_ms)
+                .await?;
             self.is_swept = true;
             return Ok(progress);
         }
@@ -278,12 +284,12 @@ impl PartitionTable {
             state.history_end = end;
         }
         state.mark_done(0..input.log_start_offset);
-        remote.commit_table(&state, input.epoch, now_ms).await?;
+        remote.table().commit(&state, input.epoch, now_ms).await?;
         // No leader stages a file before the first state.
         self.is_swept = true;
         let topic = &remote.id().topic;
         let partition = remote.id().partition;
-        let prefix = remote.table_keys().prefix();
+        let prefix = remote.table().keys().prefix();
         tracing::info!(
             topic,
             partition,
@@ -307,7 +313,7 @@ impl PartitionTable {
         let now_ms = turn.now_ms;
         match step {
             Step::Publish => {
-                if !remote.publish_table(state, epoch, now_ms).await? {
+                if !remote.table().publish(state, epoch, now_ms).await? {
                     turn.topic.request_check();
                 }
             }
@@ -318,6 +324,7 @@ impl PartitionTable {
             }
             Step::DeleteRetired(ids) => {
                 remote
+                    .table()
                     .delete_retired_files(state, &ids, epoch, now_ms)
                     .await?
             }
@@ -404,7 +411,7 @@ impl PartitionTable {
         if files.iter().map(|it| it.bytes).sum::<u64>() > LIGHT_BYTES {
             turn.reserve().await;
         }
-        let reads = Vec::from_iter(files.iter().map(|it| turn.remote.read_table_file(it)));
+        let reads = Vec::from_iter(files.iter().map(|it| turn.remote.table().read_file(it)));
         let mut reads = stream::iter(reads).buffered(PARALLEL_READS);
         let mut contents = Vec::new();
         while let Some(read) = reads.next().await {

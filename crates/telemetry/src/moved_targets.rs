@@ -86,6 +86,16 @@ const MOVED: &[(&str, &[Move])] = &[
         &[("quorum::upkeep", "quorum::background_tasks")],
     ),
     ("strandline_node", &[("place", "location")]),
+    (
+        "strandline_tiering",
+        &[
+            ("manifest::chain::upkeep", "manifest::chain::sealing"),
+            ("partition::deletion", "partition::deleter"),
+            ("partition::expiry", "partition::retention"),
+            ("partition::replacing", "partition::replacer"),
+            ("partition::uploading", "partition::uploader"),
+        ],
+    ),
 ];
 
 /// Adds a directive for the current path of each moved module that `directives` select.

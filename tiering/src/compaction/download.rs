@@ -63,7 +63,7 @@ impl<'a> Download<'a> {
     ) -> Result<Self, TieringError> {
         let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
         let range = entry.log_bytes..entry.object_bytes;
-        let tail = read((bucket, prefetch), &segment, range, |it| {
+        let tail = read(bucket, prefetch, &segment, range, |it| {
             segment.parse_tail(&it)
         })
         .await?;
@@ -91,7 +91,7 @@ impl<'a> Download<'a> {
             return Ok(None);
         }
         let verify = |bytes: Bytes| self.tail.verify(start, &bytes).map(|()| bytes);
-        let bytes = read((self.bucket, prefetch), &self.segment, start..end, verify).await?;
+        let bytes = read(self.bucket, prefetch, &self.segment, start..end, verify).await?;
         self.position = end;
         let batches = self.splitter.push(&bytes, entry.log_bytes - end);
         batches
@@ -109,7 +109,8 @@ fn run_from(entry: &SegmentEntry, start: u64) -> Range<u64> {
 
 /// Tries twice, in case the data was corrupted in transit.
 async fn read<T>(
-    (bucket, prefetch): (&Bucket, &mut Prefetch),
+    bucket: &Bucket,
+    prefetch: &mut Prefetch,
     segment: &SegmentRef,
     range: Range<u64>,
     check: impl Fn(Bytes) -> Result<T, DecodeError>,

@@ -16,8 +16,8 @@
 mod fork;
 mod identity;
 mod load;
+mod sealing;
 mod splice;
-mod upkeep;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,7 +70,7 @@ struct Head {
     certain: bool,
     /// Whether a restored manifest with a higher number hides this one.
     is_hidden: bool,
-    cleared: fork::Cleared,
+    cleared: fork::CheckedManifests,
 }
 
 pub(crate) struct Chain {
@@ -97,7 +97,8 @@ impl std::fmt::Debug for Chain {
 impl Chain {
     /// Reads the newest manifest.
     pub(crate) async fn open(
-        (bucket, lists): (Arc<Bucket>, Arc<SealedLists>),
+        bucket: Arc<Bucket>,
+        lists: Arc<SealedLists>,
         keys: Arc<PartitionKeys>,
         identity: ChainIdentity,
         options: ChainOptions,
@@ -115,7 +116,7 @@ impl Chain {
             head: Mutex::new(Head {
                 manifest: Arc::clone(&empty),
                 certain: false,
-                cleared: fork::Cleared::default(),
+                cleared: fork::CheckedManifests::default(),
                 is_hidden: false,
             }),
             published: ArcSwap::new(empty),

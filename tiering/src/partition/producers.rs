@@ -4,57 +4,93 @@
 //! it is an orphan. **Retries**: an upload that cannot read a listed part writes the state afresh.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use strandline_env::random_uuid;
 use strandline_log::OpenTransactions;
 use strandline_types::{Offset, ProducerId};
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
 use crate::error::TieringError;
 use crate::manifest::parts::ProducerPart;
 use crate::manifest::{Manifest, ManifestView};
 use crate::producers::layer::Layer;
 use crate::producers::plan::StoredProducers;
+use crate::read::fetcher::Fetcher;
 use crate::segment_object::EpochStart;
+use crate::upload::Transfers;
 use crate::upload::source::{SegmentSource, WithProducers};
 
 /// A range that is ready for its upload, and the parts that its commit must list.
 pub(super) type Prepared = (Arc<dyn SegmentSource>, Vec<ProducerPart>);
 
-impl RemotePartition {
+/// Stores the producer snapshots of a partition's segments, and fetches them for replicas.
+#[derive(Debug)]
+pub struct ProducerStore {
+    chain: Arc<PartitionChain>,
+    fetcher: Arc<Fetcher>,
+    transfers: Arc<Transfers>,
+    /// Whether all brokers can read a state of the producers that has parts.
+    may_write_parts: Arc<AtomicBool>,
+    /// What the producer objects of the last upload hold.
+    stored: Mutex<StoredProducers>,
+}
+
+impl ProducerStore {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        fetcher: Arc<Fetcher>,
+        transfers: Arc<Transfers>,
+        may_write_parts: Arc<AtomicBool>,
+    ) -> Self {
+        Self {
+            chain,
+            fetcher,
+            transfers,
+            may_write_parts,
+            stored: Mutex::default(),
+        }
+    }
+
     /// Returns the producer snapshot and the leader epochs that a new replica needs to start at
     /// `next_offset` (S-31). Returns `None` if no segment object ends at that offset.
     pub async fn state_at(
         &self,
         next_offset: Offset,
     ) -> Result<Option<(Bytes, Vec<EpochStart>)>, TieringError> {
-        let view = self.view();
+        let view = self.chain.view();
         let epochs = view.leader_epochs().iter().copied();
-        let epochs = epochs.filter(|it| it.start_offset < next_offset).collect();
-        match self.producers_at(next_offset).await? {
+        let epochs = epochs
+            .filter(|epoch| epoch.start_offset < next_offset)
+            .collect();
+        match self.snapshot_at(next_offset).await? {
             Some((_, Some(lost))) => Err(lost),
             found => Ok(found.map(|(snapshot, _)| (snapshot, epochs))),
         }
     }
 
-    /// Returns the snapshot of [`RemotePartition::state_at`], or what is left of it beside the error of a
+    /// Returns the snapshot of [`ProducerStore::state_at`], or what is left of it beside the error of a
     /// lost part. That still has all open transactions. Only the newest segment keeps its parts.
-    pub async fn producers_at(
+    pub async fn snapshot_at(
         &self,
         next_offset: Offset,
     ) -> Result<Option<(Bytes, Option<TieringError>)>, TieringError> {
-        let Some((key, top)) = self.top_layer(&self.view(), next_offset).await? else {
+        let Some((key, top)) = self.top_layer(&self.chain.view(), next_offset).await? else {
             return Ok(None);
         };
         if top.parts.is_empty() {
             return Ok(Some((top.snapshot, None)));
         }
-        let reads = top
-            .parts
-            .iter()
-            .map(|it| Layer::read(self.bucket(), &self.keys, *it, next_offset - 1));
+        let reads = top.parts.iter().map(|part| {
+            Layer::read(
+                self.chain.bucket(),
+                self.chain.keys(),
+                *part,
+                next_offset - 1,
+            )
+        });
         let mut layers = Vec::new();
         let mut lost = None;
         for read in futures::future::join_all(reads).await {
@@ -74,20 +110,29 @@ impl RemotePartition {
     }
 
     /// Copies the parts of the segment of `original` that ends before `next_offset`, if they still exist.
-    pub(super) async fn copy_producers(
+    pub(super) async fn copy_parts(
         &self,
         original: &Self,
         next_offset: Offset,
     ) -> Result<Vec<ProducerPart>, TieringError> {
-        let top = match original.top_layer(&original.view(), next_offset).await {
+        let top = match original
+            .top_layer(&original.chain.view(), next_offset)
+            .await
+        {
             // The start of the copy's log reports that.
             Err(error) if error.damaged_key().is_some() => None,
             top => top?,
         };
         let mut copied = Vec::new();
-        for part in top.into_iter().flat_map(|it| it.1.parts) {
-            let [from, to] = [original, self].map(|it| it.keys.absolute(&part.relative()));
-            match self.bucket().copy_within(&from, &to, part.bytes).await {
+        for part in top.into_iter().flat_map(|(_, layer)| layer.parts) {
+            let [from, to] =
+                [original, self].map(|store| store.chain.keys().absolute(&part.relative()));
+            match self
+                .chain
+                .bucket()
+                .copy_within(&from, &to, part.bytes)
+                .await
+            {
                 Err(error) if error.is_not_found() => {}
                 done => copied.push(done.map(|_| part)?),
             }
@@ -101,7 +146,7 @@ impl RemotePartition {
         &self,
         next_offset: Offset,
     ) -> Result<Vec<(ProducerId, Offset)>, TieringError> {
-        match self.top_layer(&self.view(), next_offset).await? {
+        match self.top_layer(&self.chain.view(), next_offset).await? {
             Some((key, top)) if !top.snapshot.is_empty() => {
                 OpenTransactions::in_snapshot(&top.snapshot).ok_or_else(|| corrupt(&key))
             }
@@ -115,24 +160,26 @@ impl RemotePartition {
         next_offset: Offset,
     ) -> Result<Option<(Arc<str>, Layer)>, TieringError> {
         let entry = view.segment_for_offset(next_offset - 1).await?;
-        let Some(entry) = entry.filter(|it| it.next_offset() == next_offset && !it.is_gap()) else {
+        let Some(entry) =
+            entry.filter(|entry| entry.next_offset() == next_offset && !entry.is_gap())
+        else {
             return Ok(None);
         };
-        let segment = self.shared.fetcher.segment(&self.keys, entry);
-        let tail = self.shared.fetcher.tail(&segment).await?;
+        let segment = self.fetcher.segment(self.chain.keys(), entry);
+        let tail = self.fetcher.tail(&segment).await?;
         let top = Layer::decode(&tail.producer_snapshot).map_err(|_| corrupt(&segment.key))?;
         Ok(Some((segment.key, top)))
     }
 
     /// Reads the listed parts. If one is damaged, the next upload replaces them all.
-    pub async fn check_producers(&self) -> Result<(), TieringError> {
-        *self.producers.lock() = StoredProducers::default();
-        self.load_producers().await.map(drop)
+    pub async fn check(&self) -> Result<(), TieringError> {
+        *self.stored.lock() = StoredProducers::default();
+        self.load().await.map(drop)
     }
 
-    async fn load_producers(&self) -> Result<StoredProducers, TieringError> {
+    async fn load(&self) -> Result<StoredProducers, TieringError> {
         let manifest = self.chain.manifest();
-        let mut stored = std::mem::take(&mut *self.producers.lock());
+        let mut stored = std::mem::take(&mut *self.stored.lock());
         let listed = manifest.producer_parts();
         let last_offset = manifest.end_offset().unwrap_or(0) - 1;
         if stored.parts() == listed && self.has_parts(&listed).await? {
@@ -140,9 +187,9 @@ impl RemotePartition {
         }
         stored = StoredProducers::default();
         for part in listed {
-            let read = Layer::read(self.bucket(), &self.keys, part, last_offset).await;
-            let key = self.keys.absolute(&part.relative());
-            match read.and_then(|it| stored.push(part, &it).ok_or_else(|| corrupt(&key))) {
+            let read = Layer::read(self.chain.bucket(), self.chain.keys(), part, last_offset).await;
+            let key = self.chain.keys().absolute(&part.relative());
+            match read.and_then(|layer| stored.push(part, &layer).ok_or_else(|| corrupt(&key))) {
                 Err(error) if error.damaged_key().is_some() || !error.is_retriable() => {
                     tracing::warn!(%error, "a stored state of the producers is unreadable: the next upload replaces it");
                     return Ok(StoredProducers::default());
@@ -154,26 +201,27 @@ impl RemotePartition {
     }
 
     /// Writes the parts that consecutive ranges need, and adds their keys to `written`.
-    pub(super) async fn prepare_producers(
+    pub(super) async fn prepare(
         &self,
         sources: &[Arc<dyn SegmentSource>],
         written: &mut Vec<String>,
     ) -> Result<Vec<Prepared>, TieringError> {
-        if !self.shared.has_producer_parts.load(Ordering::Acquire) {
+        if !self.may_write_parts.load(Ordering::Acquire) {
             return Ok(sources
                 .iter()
-                .map(|it| (Arc::clone(it), Vec::new()))
+                .map(|source| (Arc::clone(source), Vec::new()))
                 .collect());
         }
-        let mut stored = self.load_producers().await?;
+        let mut stored = self.load().await?;
         let mut prepared = Vec::new();
         for source in sources {
             let of = Arc::clone(source);
-            let plan = self.shared.transfers.blocking(move || {
-                let range = (of.base_offset(), of.size_in_bytes());
+            let plan = self.transfers.blocking(move || {
+                let base_offset = of.base_offset();
+                let log_bytes = of.size_in_bytes();
                 let planned = of
                     .producer_snapshot()
-                    .map(|it| stored.plan(it, range, random_uuid()));
+                    .map(|snapshot| stored.plan(snapshot, base_offset, log_bytes, random_uuid()));
                 (planned, stored)
             });
             let planned;
@@ -184,35 +232,34 @@ impl RemotePartition {
                 planned => planned?,
             };
             if let Some((part, content)) = planned.new_part {
-                let key = self.keys.absolute(&part.relative());
-                self.bucket().put(&key, content).await?;
+                let key = self.chain.keys().absolute(&part.relative());
+                self.chain.bucket().put(&key, content).await?;
                 written.push(key);
             }
             let source: Arc<dyn SegmentSource> =
                 Arc::new(WithProducers(Arc::clone(source), planned.section));
             prepared.push((source, stored.parts()));
         }
-        *self.producers.lock() = stored;
+        *self.stored.lock() = stored;
         Ok(prepared)
     }
 
     async fn has_parts(&self, parts: &[ProducerPart]) -> Result<bool, TieringError> {
         for part in parts {
-            let stamp = self.stamp_of(&self.keys.absolute(&part.relative())).await?;
-            if stamp.is_none_or(|it| it.0 != part.bytes) {
-                return Ok(false);
+            let key = self.chain.keys().absolute(&part.relative());
+            match self.chain.bucket().head(&key).await {
+                Ok(found) if found.size == part.bytes => {}
+                Err(error) if !error.is_not_found() => return Err(error.into()),
+                _ => return Ok(false),
             }
         }
         Ok(true)
     }
 
     /// Checks that the parts exist which the chain does not list yet.
-    pub(super) async fn verify_producers(
-        &self,
-        parts: &[ProducerPart],
-    ) -> Result<(), TieringError> {
+    pub(super) async fn verify(&self, parts: &[ProducerPart]) -> Result<(), TieringError> {
         let listed = self.chain.manifest().producer_parts();
-        for part in parts.iter().filter(|it| !listed.contains(it)) {
+        for part in parts.iter().filter(|part| !listed.contains(part)) {
             if !self.has_parts(&[*part]).await? {
                 return Err(TieringError::Swept(part.relative()));
             }
@@ -232,7 +279,7 @@ pub(super) fn list(
         manifest
             .pending_deletes
             .iter()
-            .any(|it| it.relative == *name)
+            .any(|pending| pending.relative == *name)
     }) {
         return Err(TieringError::Swept(name));
     }

@@ -7,59 +7,97 @@
 
 use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_env::random;
+use parking_lot::Mutex;
+use strandline_env::{Background, random};
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
 use crate::error::TieringError;
+use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
+use crate::table::uncommitted::Uncommitted;
 use crate::table::{RetiredFile, TABLE_TAG, TableFile, TableKeys, TableState, staged_epoch};
 
 const PARALLEL_COPIES: usize = 8;
 
-impl RemotePartition {
+/// A partition's share of its topic's table: its state in the chain, and its files in the bucket.
+#[derive(Debug)]
+pub struct RemoteTable {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    /// Runs the uploads of files.
+    background: Background,
+    uncommitted: Mutex<Uncommitted>,
+}
+
+impl RemoteTable {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        locks: Arc<PartitionLocks>,
+        background: Background,
+    ) -> Self {
+        Self {
+            chain,
+            locks,
+            background,
+            uncommitted: Mutex::default(),
+        }
+    }
+
     /// Returns `true` if the partition has ever been converted to a table.
-    pub fn has_table(&self) -> bool {
+    pub fn exists(&self) -> bool {
         self.chain.manifest().tagged.get(TABLE_TAG).is_some()
     }
 
     /// Returns the table's state in the newest known manifest. It is not publishing once this handle has published it.
-    pub fn table(&self) -> Result<Option<TableState>, TieringError> {
+    pub fn state(&self) -> Result<Option<TableState>, TieringError> {
         let manifest = self.chain.manifest();
-        let mut state = TableState::of(&manifest, &self.keys.manifests())?;
+        let mut state = TableState::of(&manifest, &self.chain.keys().manifests())?;
         if let Some(state) = &mut state {
             state.is_publishing &=
-                self.uncommitted_table.lock().published.as_ref() != manifest.tagged.get(TABLE_TAG);
+                self.uncommitted.lock().published.as_ref() != manifest.tagged.get(TABLE_TAG);
         }
         Ok(state)
     }
 
     /// Makes the upload of exactly these offsets commit this state too, if it then succeeds the newest one.
-    pub fn commit_table_with_upload(&self, next: Option<(Range<Offset>, TableState)>) {
-        self.uncommitted_table.lock().with_upload = next;
+    pub fn commit_with_upload(&self, offsets: Range<Offset>, next: TableState) {
+        self.uncommitted.lock().with_upload = Some((offsets, next));
+    }
+
+    /// Withdraws the state of [`RemoteTable::commit_with_upload`].
+    pub fn cancel_commit_with_upload(&self) {
+        self.uncommitted.lock().with_upload = None;
+    }
+
+    /// Adds the state of [`RemoteTable::commit_with_upload`] to the manifest of an upload.
+    pub(super) fn add_to_upload(&self, manifest: &mut Manifest, uploaded: &Range<Offset>) {
+        self.uncommitted.lock().add_to(manifest, uploaded);
     }
 
     /// Returns the keys of the topic's table.
-    pub fn table_keys(&self) -> TableKeys {
+    pub fn keys(&self) -> TableKeys {
         TableKeys::of_manifest(&self.chain.manifest())
     }
 
     /// Commits `next`. Fails with [`TieringError::TableChanged`] unless it succeeds the newest state.
-    pub async fn commit_table(
+    pub async fn commit(
         &self,
         next: &TableState,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        self.commit_table_after(next.version.saturating_sub(1), next, epoch, now_ms)
+        self.commit_after(next.version.saturating_sub(1), next, epoch, now_ms)
             .await
     }
 
-    /// Like [`RemotePartition::commit_table`], but `next` may skip versions after `previous`.
-    pub async fn commit_table_after(
+    /// Like [`RemoteTable::commit`], but `next` may skip versions after `previous`.
+    pub async fn commit_after(
         &self,
         previous: u64,
         next: &TableState,
@@ -67,28 +105,29 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<(), TieringError> {
         let field = next.encode();
-        let key = self.keys.manifests();
-        let _alone = self.table_commits.write().await;
-        self.commit(epoch, now_ms, |manifest| {
-            let current = TableState::of(manifest, &key)?.unwrap_or_default();
-            if current.version != previous || next.version <= previous {
-                return Err(TieringError::TableChanged);
-            }
-            manifest.tagged.set(TABLE_TAG, field.clone());
-            Ok(Verdict::Write)
-        })
-        .await?;
+        let key = self.chain.keys().manifests();
+        let _alone = self.locks.exclusive_commit().await;
+        self.chain
+            .commit(epoch, now_ms, |manifest| {
+                let current = TableState::of(manifest, &key)?.unwrap_or_default();
+                if current.version != previous || next.version <= previous {
+                    return Err(TieringError::TableChanged);
+                }
+                manifest.tagged.set(TABLE_TAG, field.clone());
+                Ok(Verdict::Write)
+            })
+            .await?;
         Ok(())
     }
 
     /// Uploads a file to a key that readers do not see. Returns `file` with its id and size.
-    pub async fn stage_table_file(
+    pub async fn stage_file(
         &self,
         file: TableFile,
         content: Bytes,
         epoch: LeaderEpoch,
     ) -> Result<TableFile, TieringError> {
-        let _upload = self.uploads.read().await;
+        let _upload = self.locks.upload().await;
         self.check_may_write(epoch)?;
         let file = TableFile {
             id: random(),
@@ -96,12 +135,12 @@ impl RemotePartition {
             bytes: content.len() as u64,
             ..file
         };
-        let bucket = self.bucket().clone();
+        let bucket = self.chain.bucket().clone();
         let key = self.staged_key(&file);
         let put = async move { bucket.put(&key, content).await };
-        let put = self.shared.uploads.run("stage a table file", put).await;
+        let put = self.background.run("stage a table file", put).await;
         put.ok_or(TieringError::Cancelled)??;
-        self.uncommitted_table
+        self.uncommitted
             .lock()
             .uncopied
             .extend(file.stays_staged.then_some(file.id));
@@ -111,20 +150,23 @@ impl RemotePartition {
     /// Makes the staged files of the committed `state` visible, after removing the files that they
     /// replace. Returns `false` if one of them was deleted or changed since an earlier attempt.
     /// Call it again if the newest state is still publishing.
-    pub async fn publish_table(
+    pub async fn publish(
         &self,
         state: &TableState,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<bool, TieringError> {
-        let upload = self.uploads.read().await;
+        let upload = self.locks.upload().await;
         self.check_may_write(epoch)?;
-        let keys = &self.table_keys();
-        let partition = self.id.partition;
+        let keys = &self.keys();
+        let partition = self.chain.id().partition;
         let (once, others): (Vec<_>, Vec<_>) = state
             .staged()
-            .partition(|it| it.stays_staged && !it.is_reopened);
-        let copies = Vec::from_iter(once.into_iter().map(|it| self.reveal_once(keys, it)));
+            .partition(|file| file.stays_staged && !file.is_reopened);
+        let copies = Vec::from_iter(
+            once.into_iter()
+                .map(|file| self.copy_staged_once(keys, file)),
+        );
         let are_present: Vec<bool> = stream::iter(copies)
             .buffer_unordered(PARALLEL_COPIES)
             .try_collect()
@@ -132,7 +174,7 @@ impl RemotePartition {
         if are_present.contains(&false) {
             drop(upload);
             return self
-                .commit_table(&state.with_repeatable_copies(), epoch, now_ms)
+                .commit(&state.with_repeatable_copies(), epoch, now_ms)
                 .await
                 .map(|()| true);
         }
@@ -140,37 +182,45 @@ impl RemotePartition {
             state
                 .retired
                 .iter()
-                .filter(|it| it.version == state.version)
-                .map(|it| &it.file)
+                .filter(|retired| retired.version == state.version)
+                .map(|retired| &retired.file)
         };
         self.delete_sources_of_late_copies(replaced().collect())
             .await?;
-        let replaced: Vec<_> = replaced().map(|it| keys.data(partition, it)).collect();
-        self.bucket().delete_many(&replaced).await?;
-        let copies: Vec<_> = others.into_iter().map(|f| self.reveal(keys, f)).collect();
+        let replaced: Vec<_> = replaced().map(|file| keys.data(partition, file)).collect();
+        self.chain.bucket().delete_many(&replaced).await?;
+        let copies: Vec<_> = others
+            .into_iter()
+            .map(|f| self.copy_staged(keys, f))
+            .collect();
         let copies = stream::iter(copies).buffer_unordered(PARALLEL_COPIES);
         let are_present: Vec<bool> = copies.try_collect().await?;
         let staged: Vec<_> = state
             .staged()
-            .filter(|it| !it.stays_staged)
+            .filter(|file| !file.stays_staged)
             .map(|file| self.staged_key(file))
             .collect();
-        self.bucket().delete_many(&staged).await?;
+        self.chain.bucket().delete_many(&staged).await?;
         let field = self.chain.manifest().tagged.get(TABLE_TAG).cloned();
-        self.uncommitted_table.lock().published =
-            field.filter(|it| TableState::decode(it).is_ok_and(|it| it == *state));
+        self.uncommitted.lock().published =
+            field.filter(|field| TableState::decode(field).is_ok_and(|newest| newest == *state));
         Ok(!are_present.contains(&false))
     }
 
     /// Only the handle that has staged the file sends a request, and only one. Returns `true` if that has arrived.
-    async fn reveal_once(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
+    async fn copy_staged_once(
+        &self,
+        keys: &TableKeys,
+        file: &TableFile,
+    ) -> Result<bool, TieringError> {
         let from = self.staged_key(file);
-        let to = keys.data(self.id.partition, file);
-        let may_copy = self.uncommitted_table.lock().uncopied.remove(&file.id);
-        if may_copy && let Err(error) = self.bucket().copy_once(&from, &to, file.bytes).await {
+        let to = keys.data(self.chain.id().partition, file);
+        let may_copy = self.uncommitted.lock().uncopied.remove(&file.id);
+        if may_copy && let Err(error) = self.chain.bucket().copy_once(&from, &to, file.bytes).await
+        {
             tracing::debug!(%error, "the first copy of a table's file has failed");
         }
-        match self.bucket().head(&to).await {
+        match self.chain.bucket().head(&to).await {
             Err(error) if error.is_not_found() => Ok(false),
             found => Ok(found?.size == file.bytes),
         }
@@ -180,20 +230,25 @@ impl RemotePartition {
         &self,
         mut files: Vec<&TableFile>,
     ) -> Result<(), TieringError> {
-        files.retain(|it| it.stays_staged && it.is_reopened);
-        let sources = Vec::from_iter(files.into_iter().map(|it| self.staged_key(it)));
-        Ok(self.bucket().delete_many(&sources).await?)
+        files.retain(|file| file.stays_staged && file.is_reopened);
+        let sources = Vec::from_iter(files.into_iter().map(|file| self.staged_key(file)));
+        Ok(self.chain.bucket().delete_many(&sources).await?)
     }
 
-    async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
+    async fn copy_staged(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
         let from = self.staged_key(file);
-        let to = keys.data(self.id.partition, file);
-        let is_copied = match self.bucket().copy_within(&from, &to, file.bytes).await {
+        let to = keys.data(self.chain.id().partition, file);
+        let is_copied = match self
+            .chain
+            .bucket()
+            .copy_within(&from, &to, file.bytes)
+            .await
+        {
             // An earlier attempt has deleted the staged object if it has completed the copy.
             Err(error) if !error.is_not_found() => return Err(error.into()),
             copied => copied.is_ok(),
         };
-        match self.bucket().head(&to).await {
+        match self.chain.bucket().head(&to).await {
             // A staged object that stays can be damaged later. The checks then repair its file.
             Ok(found) if is_copied && !file.stays_staged && found.size != file.bytes => {
                 Err(TieringError::corrupt(&to, "the copy is incomplete"))
@@ -204,11 +259,11 @@ impl RemotePartition {
     }
 
     /// Reads a published file and verifies it.
-    pub async fn read_table_file(&self, file: &TableFile) -> Result<Bytes, TieringError> {
-        let key = self.table_keys().data(self.id.partition, file);
+    pub async fn read_file(&self, file: &TableFile) -> Result<Bytes, TieringError> {
+        let key = self.keys().data(self.chain.id().partition, file);
         let mut content = Vec::with_capacity(usize::try_from(file.bytes).unwrap_or(0));
         let keep = |piece: &[u8]| content.extend_from_slice(piece);
-        file.read(self.bucket(), &key, keep).await?;
+        file.read(self.chain.bucket(), &key, keep).await?;
         Ok(content.into())
     }
 
@@ -220,8 +275,8 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let keys = self.table_keys();
-        let partition = self.id.partition;
+        let keys = self.keys();
+        let partition = self.chain.id().partition;
         let mut next = state.successor();
         let is_due = |retired: &mut RetiredFile| ids.contains(&retired.file.id);
         let due: Vec<_> = next.retired.extract_if(.., is_due).collect();
@@ -235,12 +290,12 @@ impl RemotePartition {
                     .map(|r| keys.damaged(partition, &r.file)),
             )
             .collect();
-        self.delete_sources_of_late_copies(due.iter().map(|it| &it.file).collect())
+        self.delete_sources_of_late_copies(due.iter().map(|retired| &retired.file).collect())
             .await?;
         // The originals go first, so that no new copy can appear.
-        self.bucket().delete_many(&data).await?;
-        self.bucket().delete_many(&copies).await?;
-        self.commit_table(&next, epoch, now_ms).await
+        self.chain.bucket().delete_many(&data).await?;
+        self.chain.bucket().delete_many(&copies).await?;
+        self.commit(&next, epoch, now_ms).await
     }
 
     /// Deletes the staged files that were never committed. `state` must not be publishing, and the
@@ -251,41 +306,45 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let prefix = self.keys.absolute("staged");
-        let listed = self.bucket().list(&prefix, None).await?;
+        let prefix = self.chain.keys().absolute("staged");
+        let listed = self.chain.bucket().list(&prefix, None).await?;
         let committed: HashSet<_> = state.staged().map(|file| self.staged_key(file)).collect();
         let is_orphan = |key: &String| {
-            let written_in = self.keys.relative(key).and_then(staged_epoch);
+            let written_in = self.chain.keys().relative(key).and_then(staged_epoch);
             written_in.is_some_and(|theirs| theirs <= epoch) && !committed.contains(key)
         };
         let keys = listed.into_iter().map(|object| object.key);
         let mut orphans: Vec<_> = keys.filter(is_orphan).collect();
         let lasting = self
+            .chain
             .bucket()
-            .list(&self.table_keys().lasting_prefix(self.id.partition), None)
+            .list(&self.keys().lasting_prefix(self.chain.id().partition), None)
             .await?;
         let files = state
             .files
             .iter()
-            .chain(state.retired.iter().map(|it| &it.file));
+            .chain(state.retired.iter().map(|retired| &retired.file));
         let needed: HashSet<_> = files
-            .filter(|it| it.stays_staged)
-            .map(|it| self.staged_key(it))
+            .filter(|file| file.stays_staged)
+            .map(|file| self.staged_key(file))
             .collect();
         orphans.extend(
             lasting
                 .into_iter()
-                .map(|it| it.key)
-                .filter(|it| !needed.contains(it)),
+                .map(|object| object.key)
+                .filter(|key| !needed.contains(key)),
         );
-        self.uncommitted_table.lock().uncopied.clear();
+        self.uncommitted.lock().uncopied.clear();
         if orphans.is_empty() {
             return Ok(());
         }
         // After this commit, a commit that is still in flight for one of the files must fail.
-        self.commit_table(&state.successor(), epoch, now_ms).await?;
-        self.bucket().delete_many(&orphans).await?;
-        self.metrics().swept_objects.inc_by(orphans.len() as u64);
+        self.commit(&state.successor(), epoch, now_ms).await?;
+        self.chain.bucket().delete_many(&orphans).await?;
+        self.chain
+            .metrics()
+            .swept_objects
+            .inc_by(orphans.len() as u64);
         Ok(())
     }
 
@@ -298,8 +357,8 @@ impl RemotePartition {
 
     fn staged_key(&self, file: &TableFile) -> String {
         match file.stays_staged {
-            true => self.table_keys().lasting_staged(self.id.partition, file),
-            false => self.keys.absolute(&file.staged_name()),
+            true => self.keys().lasting_staged(self.chain.id().partition, file),
+            false => self.chain.keys().absolute(&file.staged_name()),
         }
     }
 }

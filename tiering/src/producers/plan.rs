@@ -67,7 +67,8 @@ impl StoredProducers {
     pub(crate) fn plan(
         &mut self,
         snapshot: Bytes,
-        (base_offset, log_bytes): (Offset, u64),
+        base_offset: Offset,
+        log_bytes: u64,
         uuid: Uuid,
     ) -> Planned {
         let all =

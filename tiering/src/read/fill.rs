@@ -73,7 +73,7 @@ impl Fetcher {
         part: Part,
     ) -> Result<Bytes, TieringError> {
         let handles = self.request(segment, &[(part, None)], Purpose::Read);
-        handles.first().ok_or(TieringError::Cancelled)?.get().await
+        handles[0].get().await
     }
 }
 

@@ -10,8 +10,8 @@ use strandline_types::{NO_TIMESTAMP, Offset};
 
 use super::cutoff::Cutoff;
 use super::fetcher::Fetcher;
-use super::held::HeldChunks;
 use super::reader::SegmentReader;
+use super::reader_chunks::ReaderChunks;
 use super::seek::Target;
 use super::segment::SegmentRef;
 use crate::error::TieringError;
@@ -31,12 +31,12 @@ pub(crate) async fn offset_for_timestamp(
     while let Some(entry) = view.segment_for_timestamp(timestamp, from).await? {
         let next = entry.next_offset();
         let segment = fetcher.segment(keys, entry);
-        let held = &mut HeldChunks::default();
+        let chunks = &mut ReaderChunks::default();
         let cutoff = &Cutoff::default();
         let start = fetcher
-            .seek(&segment, Target::Timestamp(timestamp, from), 0, held)
+            .seek(&segment, Target::Timestamp(timestamp, from), 0, chunks)
             .await?;
-        let mut reader = SegmentReader::new(fetcher, &segment, held, cutoff, start);
+        let mut reader = SegmentReader::new(fetcher, &segment, chunks, cutoff, start);
         let fits = |header: &BatchHeader| {
             header.max_timestamp >= timestamp && header.last_offset() >= from
         };
@@ -95,11 +95,11 @@ async fn max_timestamp_in_segment(
 ) -> Result<Option<TimestampedOffset>, TieringError> {
     let segment = fetcher.segment(keys, entry);
     let greatest = segment.entry.max_timestamp;
-    let held = &mut HeldChunks::default();
+    let chunks = &mut ReaderChunks::default();
     let start = fetcher
-        .seek(&segment, Target::Timestamp(greatest, from), 0, held)
+        .seek(&segment, Target::Timestamp(greatest, from), 0, chunks)
         .await?;
-    let found = scan_for_max_timestamp(fetcher, &segment, held, start, from).await?;
+    let found = scan_for_max_timestamp(fetcher, &segment, chunks, start, from).await?;
     if segment.entry.base_offset >= from || found.is_some_and(|found| found.timestamp >= greatest) {
         return Ok(found);
     }
@@ -108,21 +108,21 @@ async fn max_timestamp_in_segment(
     if first == start {
         return Ok(found);
     }
-    scan_for_max_timestamp(fetcher, &segment, held, first, from).await
+    scan_for_max_timestamp(fetcher, &segment, chunks, first, from).await
 }
 
 /// Like [`max_timestamp_in_segment`], but ignores the batches before `start`.
 async fn scan_for_max_timestamp(
     fetcher: &Fetcher,
     segment: &SegmentRef,
-    held: &mut HeldChunks,
+    chunks: &mut ReaderChunks,
     start: u64,
     from: Offset,
 ) -> Result<Option<TimestampedOffset>, TieringError> {
     let greatest = segment.entry.max_timestamp;
     let is_whole = segment.entry.base_offset >= from;
     let cutoff = &Cutoff::default();
-    let mut reader = SegmentReader::new(fetcher, segment, held, cutoff, start);
+    let mut reader = SegmentReader::new(fetcher, segment, chunks, cutoff, start);
     let mut best: Option<TimestampedOffset> = None;
     loop {
         let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);

@@ -19,12 +19,12 @@ pub(crate) struct ReadMemory {
     /// Reads from the disk cache must not wait for a store that is down.
     disk_fills: ByteBudget,
     /// Each active reader holds a clone.
-    readers: Membership,
+    readers: ActiveReader,
 }
 
 /// Counts a reader among those that share the read-ahead memory.
 #[derive(Debug, Default)]
-pub(crate) struct Membership(Arc<()>);
+pub(crate) struct ActiveReader(Arc<()>);
 
 impl ReadMemory {
     pub(crate) fn new(ahead_bytes: u64, fill_bytes: u64) -> Self {
@@ -33,12 +33,12 @@ impl ReadMemory {
             ahead_bytes,
             store_fills: ByteBudget::new(fill_bytes),
             disk_fills: ByteBudget::new(fill_bytes / 4),
-            readers: Membership::default(),
+            readers: ActiveReader::default(),
         }
     }
 
-    pub(crate) fn join(&self) -> Membership {
-        Membership(Arc::clone(&self.readers.0))
+    pub(crate) fn join(&self) -> ActiveReader {
+        ActiveReader(Arc::clone(&self.readers.0))
     }
 
     /// Returns the number of active readers, but at least 1.

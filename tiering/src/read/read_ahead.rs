@@ -8,7 +8,7 @@
 //!
 //! A background task sweeps the readers, and exits when none is left.
 
-mod parked;
+mod inactive;
 mod stream;
 mod window;
 
@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use strandline_env::Clock;
 use strandline_types::Offset;
 
-use self::parked::Parked;
+use self::inactive::InactiveReaders;
 pub(crate) use self::stream::{ReadEnd, Stream};
 use self::window::WindowSize;
 use super::fetcher::Fetcher;
@@ -39,7 +39,7 @@ pub(crate) struct ReadAhead {
     fetcher: Fetcher,
     max_window: u64,
     partitions: AtomicU64,
-    parked: Mutex<Parked>,
+    inactive: Mutex<InactiveReaders>,
     /// Changes only while `parked` is locked.
     is_sweeping: AtomicBool,
 }
@@ -50,7 +50,7 @@ impl ReadAhead {
             fetcher,
             max_window,
             partitions: AtomicU64::new(0),
-            parked: Mutex::default(),
+            inactive: Mutex::default(),
             is_sweeping: AtomicBool::new(false),
         })
     }
@@ -88,9 +88,9 @@ impl ReadAhead {
             .min(memory.share())
             .max(read_bytes)
             .min(self.max_window);
-        let available = || stream.held.kept_bytes() + memory.room();
+        let available = || stream.chunks.kept_bytes() + memory.room();
         if available() < wanted && stream.window.is_busy() {
-            self.parked.lock().evict_for(read.bytes);
+            self.inactive.lock().evict_for(read.bytes);
         }
         let window = WindowSize {
             bytes: wanted.min(available()),
@@ -103,8 +103,8 @@ impl ReadAhead {
     }
 
     fn park(self: &Arc<Self>, partition: u64, stream: Stream, from: Offset) {
-        let mut parked = self.parked.lock();
-        parked.put(partition, stream, from, self.clock().monotonic());
+        let mut inactive = self.inactive.lock();
+        inactive.put(partition, stream, from, self.clock().monotonic());
         // This may be called from `drop` after the runtime has shut down.
         let has_runtime = tokio::runtime::Handle::try_current().is_ok();
         if has_runtime && !self.is_sweeping.swap(true, Ordering::Relaxed) {
@@ -125,7 +125,7 @@ pub(crate) struct PartitionReaders {
 impl PartitionReaders {
     /// Starts a read with the reader that stopped at `offset`, or with a new reader.
     pub(crate) fn begin(self: &Arc<Self>, offset: Offset) -> ActiveRead {
-        let known = self.all.parked.lock().take(self.number, offset);
+        let known = self.all.inactive.lock().take(self.number, offset);
         let mut stream = known.unwrap_or_default();
         stream.next_offset = offset;
         stream.membership = Some(self.all.fetcher.memory.join());
@@ -139,7 +139,7 @@ impl PartitionReaders {
 
 impl Drop for PartitionReaders {
     fn drop(&mut self) {
-        self.all.parked.lock().remove_partition(self.number);
+        self.all.inactive.lock().remove_partition(self.number);
     }
 }
 
@@ -180,8 +180,8 @@ impl ActiveRead {
 impl Drop for ActiveRead {
     fn drop(&mut self) {
         let mut stream = std::mem::take(&mut self.stream);
-        stream.held.release_uncounted();
-        if stream.reads > 0 || !stream.held.is_empty() {
+        stream.chunks.release_uncounted();
+        if stream.reads > 0 || !stream.chunks.is_empty() {
             self.readers
                 .all
                 .park(self.readers.number, stream, self.from);
@@ -196,9 +196,9 @@ async fn sweep(readers: Weak<ReadAhead>, clock: Clock) {
         let Some(readers) = readers.upgrade() else {
             return;
         };
-        let mut parked = readers.parked.lock();
-        parked.sweep(&readers.fetcher.memory, clock.monotonic());
-        if parked.is_empty() {
+        let mut inactive = readers.inactive.lock();
+        inactive.sweep(&readers.fetcher.memory, clock.monotonic());
+        if inactive.is_empty() {
             readers.is_sweeping.store(false, Ordering::Relaxed);
             return;
         }

@@ -10,9 +10,9 @@ use super::collector::{Choice, Collector};
 use super::cutoff::Cutoff;
 use super::fetcher::Fetcher;
 use super::fill::Purpose;
-use super::held::HeldChunks;
-use super::piece::piece;
 use super::plan::Part;
+use super::reader_chunks::ReaderChunks;
+use super::response_slice::response_slice;
 use super::segment::SegmentRef;
 use crate::error::TieringError;
 
@@ -31,7 +31,7 @@ struct Current {
 pub(crate) struct SegmentReader<'a> {
     fetcher: &'a Fetcher,
     segment: &'a SegmentRef,
-    held: &'a mut HeldChunks,
+    chunks: &'a mut ReaderChunks,
     cutoff: &'a Cutoff,
     pub(crate) position: u64,
     next_offset: Offset,
@@ -43,14 +43,14 @@ impl<'a> SegmentReader<'a> {
     pub(crate) fn new(
         fetcher: &'a Fetcher,
         segment: &'a SegmentRef,
-        held: &'a mut HeldChunks,
+        chunks: &'a mut ReaderChunks,
         cutoff: &'a Cutoff,
         position: u64,
     ) -> Self {
         Self {
             fetcher,
             segment,
-            held,
+            chunks,
             cutoff,
             position,
             next_offset: segment.entry.base_offset,
@@ -66,7 +66,7 @@ impl<'a> SegmentReader<'a> {
             .parts(self.position, 1)
             .into_iter()
             .all(|part| {
-                let handle = self.held.find(self.fetcher, self.segment, part);
+                let handle = self.chunks.find(self.fetcher, self.segment, part);
                 handle.is_some_and(|handle| handle.bytes().is_some())
             })
     }
@@ -114,15 +114,16 @@ impl<'a> SegmentReader<'a> {
         let segment = self.segment;
         let layout = self.segment.layout;
         let share = fetcher.memory.share();
-        let is_new = self.position == 0 && self.held.is_empty();
+        let is_new = self.position == 0 && self.chunks.is_empty();
         if is_new && fetcher.is_small(segment) && 2 * layout.object_bytes <= share {
             let all = layout.parts(0, layout.log_bytes);
-            self.held.try_request(fetcher, segment, &all, Purpose::Read);
+            self.chunks
+                .try_request(fetcher, segment, &all, Purpose::Read);
         }
         let mut last_start = self.position.saturating_add(bytes);
         if last_start < layout.log_bytes
             && self
-                .held
+                .chunks
                 .find(fetcher, segment, layout.part_at(last_start).0)
                 .is_none()
         {
@@ -146,9 +147,9 @@ impl<'a> SegmentReader<'a> {
 
     /// Releases the chunks that a search has passed. Its requests grow as it continues.
     async fn request_scan(&mut self) -> Result<(), TieringError> {
-        self.held.release_before(self.segment, self.position);
+        self.chunks.release_before(self.segment, self.position);
         let (part, _) = self.segment.layout.part_at(self.position + HEAD_BYTES);
-        if self.held.get(self.segment, part).is_some() {
+        if self.chunks.get(self.segment, part).is_some() {
             return Ok(());
         }
         let bytes = (self.position - self.first_position).min(self.fetcher.request_bytes);
@@ -158,7 +159,7 @@ impl<'a> SegmentReader<'a> {
     async fn request(&mut self, from: u64, bytes: u64) -> Result<(), TieringError> {
         let parts = self.segment.layout.parts(from, bytes);
         let demand = self
-            .held
+            .chunks
             .demand(self.fetcher, self.segment, parts, self.cutoff);
         demand.await.then_some(()).ok_or(TieringError::Cancelled)
     }
@@ -170,12 +171,12 @@ impl<'a> SegmentReader<'a> {
         if let Some(current) = self.current.as_ref().filter(|current| current.part == part) {
             return Ok((current.start, current.bytes.clone()));
         }
-        if self.held.get(self.segment, part).is_none() {
+        if self.chunks.get(self.segment, part).is_none() {
             self.request(position, 1).await?;
         }
-        let handle = self.held.get(self.segment, part);
+        let handle = self.chunks.get(self.segment, part);
         let handle = handle.ok_or_else(|| self.corrupt("a position is outside the batches"))?;
-        let mut bytes = if self.held.is_prefetched(self.segment, part) {
+        let mut bytes = if self.chunks.is_prefetched(self.segment, part) {
             let arrived = self.cutoff.wait(handle.get()).await;
             arrived.ok_or(TieringError::Cancelled)??
         } else {
@@ -223,7 +224,7 @@ impl<'a> SegmentReader<'a> {
             self.position += size as u64;
             self.next_offset = header.next_offset();
         }
-        Ok((!run.is_empty()).then(|| piece(&chunk, run, &self.fetcher.response_budget)))
+        Ok((!run.is_empty()).then(|| response_slice(&chunk, run, &self.fetcher.response_budget)))
     }
 
     /// Collects the next batch, which spans several chunks.
@@ -255,7 +256,7 @@ impl<'a> SegmentReader<'a> {
         while at < end {
             let (chunk, range) = self.within(at, end).await?;
             at += range.len() as u64;
-            let piece = piece(&chunk, range, &self.fetcher.response_budget);
+            let piece = response_slice(&chunk, range, &self.fetcher.response_budget);
             into.read.parts.push(piece);
         }
         Ok(())

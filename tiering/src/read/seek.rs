@@ -7,8 +7,8 @@ use strandline_types::Offset;
 
 use super::cutoff::Cutoff;
 use super::fetcher::Fetcher;
-use super::held::HeldChunks;
 use super::plan::Part;
+use super::reader_chunks::ReaderChunks;
 use super::segment::SegmentRef;
 use crate::error::TieringError;
 use crate::segment_object::SegmentTail;
@@ -58,7 +58,7 @@ impl Fetcher {
         segment: &SegmentRef,
         target: Target,
         bytes: u64,
-        held: &mut HeldChunks,
+        chunks: &mut ReaderChunks,
     ) -> Result<u64, TieringError> {
         if let Some(tail) = self.tails.get(segment.entry.uuid) {
             return Ok(target.position(&tail));
@@ -67,7 +67,7 @@ impl Fetcher {
             // The guess only saves a round trip, so it does not wait for memory.
             let cutoff = Cutoff::default();
             cutoff.trigger();
-            held.demand(self, segment, parts, &cutoff).await;
+            chunks.demand(self, segment, parts, &cutoff).await;
         }
         Ok(target.position(&*self.tail(segment).await?))
     }

@@ -193,7 +193,7 @@ mod tests {
     use strandline_types::{TimestampType, TopicId};
 
     use super::*;
-    use crate::segment_object::{Extras, SegmentObjectWriter, WriterOptions};
+    use crate::segment_object::{SegmentMetadata, SegmentObjectWriter, WriterOptions};
 
     /// Builds an object and its tail. It has batches of ten records from offset 100, with unordered
     /// timestamps.
@@ -217,11 +217,11 @@ mod tests {
         for piece in log.chunks(pieces.max(1)) {
             writer.push(piece).unwrap();
         }
-        let extras = Extras {
+        let metadata = SegmentMetadata {
             producer_snapshot: Bytes::from_static(b"p"),
-            ..Extras::default()
+            ..SegmentMetadata::default()
         };
-        let (tail, summary) = writer.finish(100 + batches as i64 * 10, extras).unwrap();
+        let (tail, summary) = writer.finish(100 + batches as i64 * 10, metadata).unwrap();
         assert!(summary.footer.contiguous);
         log.extend_from_slice(&tail);
         (log.freeze(), SegmentTail::parse(&tail).unwrap())

@@ -35,7 +35,7 @@ impl WriterOptions {
 
 /// Segment metadata that is stored with the batches.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Extras {
+pub(crate) struct SegmentMetadata {
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// Epochs that intersect the segment. If empty, they are derived from the batches.
     pub(crate) epochs: Vec<EpochStart>,
@@ -121,7 +121,7 @@ impl SegmentObjectWriter {
     pub(crate) fn finish(
         self,
         next_offset: Offset,
-        extras: Extras,
+        metadata: SegmentMetadata,
     ) -> Result<(Bytes, SegmentSummary), String> {
         let end = self.walker.end()?;
         if self.log_bytes == 0 {
@@ -132,10 +132,10 @@ impl SegmentObjectWriter {
                 "its batches end at {end}, past the end of the range at {next_offset}"
             ));
         }
-        let epochs = if extras.epochs.is_empty() {
+        let epochs = if metadata.epochs.is_empty() {
             self.index.epochs
         } else {
-            extras.epochs
+            metadata.epochs
         };
         let mut tail = BytesMut::new();
         let mut sections = Vec::new();
@@ -150,12 +150,12 @@ impl SegmentObjectWriter {
         };
         add(SectionKind::OffsetIndex, &self.index.offsets);
         add(SectionKind::TimeIndex, &self.index.times);
-        let encoded_aborts = encode_aborted(&extras.aborted);
+        let encoded_aborts = encode_aborted(&metadata.aborted);
         add(SectionKind::AbortedTransactions, &encoded_aborts);
         let mut encoded_epochs = BytesMut::new();
         put_epochs(&mut encoded_epochs, &epochs);
         add(SectionKind::LeaderEpochs, &encoded_epochs);
-        add(SectionKind::ProducerSnapshot, &extras.producer_snapshot);
+        add(SectionKind::ProducerSnapshot, &metadata.producer_snapshot);
         add(SectionKind::BlockChecksums, &self.blocks.finish());
         let footer = Footer {
             topic_id: self.topic_id,
@@ -181,7 +181,7 @@ impl SegmentObjectWriter {
         let summary = SegmentSummary {
             footer,
             epochs,
-            has_aborted: !extras.aborted.is_empty(),
+            has_aborted: !metadata.aborted.is_empty(),
             object_bytes: self.log_bytes + tail.len() as u64,
             footer_crc,
             footer_bytes: end.len() as u64,

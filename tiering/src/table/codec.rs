@@ -28,7 +28,7 @@ impl TableState {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut r = Numbers(bytes);
+        let mut r = VarintReader(bytes);
         let format: i64 = r.next()?;
         if format != FORMAT {
             let text = format!("format {format} of the table's state is unknown");
@@ -39,7 +39,7 @@ impl TableState {
             history_end: r.next()?,
             is_publishing: r.next::<u8>()? != 0,
             done: r.list(|r| Ok(r.next()?..r.next()?))?,
-            files: r.list(Numbers::file)?,
+            files: r.list(VarintReader::file)?,
             retired: r.list(|r| {
                 let file = r.file()?;
                 let version = r.next()?;
@@ -71,9 +71,9 @@ fn fields(file: &TableFile) -> [i64; 14] {
     ]
 }
 
-struct Numbers<'a>(&'a [u8]);
+struct VarintReader<'a>(&'a [u8]);
 
-impl Numbers<'_> {
+impl VarintReader<'_> {
     fn next<T: TryFrom<i64>>(&mut self) -> Result<T, DecodeError> {
         let (number, used) = read_varlong(self.0).map_err(|_| DecodeError::Short("the table"))?;
         self.0 = self.0.get(used..).unwrap_or_default();

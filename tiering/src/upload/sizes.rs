@@ -10,7 +10,7 @@ const HEADROOM_DIVISOR: u64 = 64;
 
 /// The requests of one upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Shape {
+pub(super) struct UploadPlan {
     /// The size of every part but the last. `None` for a single request.
     pub(super) part_bytes: Option<u64>,
     /// The most that one request takes from the memory budget. The headroom is not counted.
@@ -41,7 +41,7 @@ impl Sizes {
     }
 
     /// Starts an upload with `bytes` of batches.
-    pub(super) fn begin(&mut self, bytes: u64, is_backlog: bool) -> Shape {
+    pub(super) fn begin(&mut self, bytes: u64, is_backlog: bool) -> UploadPlan {
         let share = (self.memory_bytes - self.large_bytes) / self.connections as u64;
         // For a remote store, these are 8 and 64 MiB.
         let least = (self.max_put_bytes / 16).max(1);
@@ -55,17 +55,17 @@ impl Sizes {
         let is_large = may_be_large && bytes > part_bytes;
         self.running += 1;
         self.large_bytes += if is_large { bytes } else { 0 };
-        Shape {
+        UploadPlan {
             part_bytes: Some(part_bytes).filter(|it| bytes > *it && !is_large),
             reserved_bytes: if is_large { bytes } else { share },
             is_large,
         }
     }
 
-    pub(super) fn end(&mut self, shape: Shape) {
+    pub(super) fn end(&mut self, plan: UploadPlan) {
         self.running -= 1;
-        self.large_bytes -= if shape.is_large {
-            shape.reserved_bytes
+        self.large_bytes -= if plan.is_large {
+            plan.reserved_bytes
         } else {
             0
         };
@@ -84,7 +84,7 @@ mod tests {
                 let shapes = [false; 8].map(|is_backlog| sizes.begin(bytes, is_backlog));
                 let needed: u64 = shapes.iter().map(|it| it.reserved_bytes).sum();
                 assert!(needed <= memory_mib << 20, "{memory_mib} {shapes:?}");
-                shapes.into_iter().for_each(|shape| sizes.end(shape));
+                shapes.into_iter().for_each(|plan| sizes.end(plan));
                 assert_eq!(sizes.begin(bytes, false), shapes[0]);
             }
         }

@@ -12,9 +12,9 @@ use strandline_env::{Background, yield_processor};
 
 use crate::error::TieringError;
 use crate::read::budget::ByteBudget;
-use crate::segment_object::{Extras, SegmentObjectWriter, SegmentSummary, crc};
+use crate::segment_object::{SegmentMetadata, SegmentObjectWriter, SegmentSummary, crc};
 use crate::upload::feed::Feed;
-use crate::upload::sizes::{Shape, Sizes};
+use crate::upload::sizes::{Sizes, UploadPlan};
 use crate::upload::source::SegmentSource;
 
 /// The memory and the threads that all uploads of a broker share.
@@ -26,7 +26,7 @@ pub(crate) struct Transfers {
 }
 
 /// An upload that counts in [`Sizes`] until it is dropped.
-struct Running<'a>(&'a Mutex<Sizes>, Shape);
+struct Running<'a>(&'a Mutex<Sizes>, UploadPlan);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
@@ -72,23 +72,23 @@ impl Transfers {
         writer: SegmentObjectWriter,
         is_backlog: bool,
     ) -> Result<SegmentSummary, TieringError> {
-        let shape = self.sizes.lock().begin(source.size_in_bytes(), is_backlog);
-        let _running = Running(&self.sizes, shape);
+        let plan = self.sizes.lock().begin(source.size_in_bytes(), is_backlog);
+        let _running = Running(&self.sizes, plan);
         let reader = Box::new(PartReader {
             bucket: Arc::clone(&bucket),
             feed: Feed::new(Arc::clone(&source)),
             source,
             writer,
             memory: self.memory.clone(),
-            shape,
+            plan,
             position: 0,
         });
         let sent = self.background.run("upload a segment", async move {
-            if let Some(part_bytes) = shape.part_bytes {
+            if let Some(part_bytes) = plan.part_bytes {
                 return put_parts(&bucket, &key, reader, part_bytes).await;
             }
-            let (body, Rest::Tail(_, summary)) = reader.next().await? else {
-                return Err(TieringError::Cancelled);
+            let (body, Remainder::Tail(_, summary)) = reader.next().await? else {
+                unreachable!("without a part size, the first part has the whole object");
             };
             bucket.put(&key, body).await?;
             Ok(*summary)
@@ -105,14 +105,14 @@ async fn put_parts(
 ) -> Result<SegmentSummary, TieringError> {
     let outcome = Mutex::new(None);
     let read = &outcome;
-    let parts = stream::try_unfold(Rest::More(reader), |rest| async move {
+    let parts = stream::try_unfold(Remainder::More(reader), |rest| async move {
         match rest {
-            Rest::More(reader) => reader.next().await.map(Some),
-            Rest::Tail(mut tail, summary) if !tail.is_empty() => {
+            Remainder::More(reader) => reader.next().await.map(Some),
+            Remainder::Tail(mut tail, summary) if !tail.is_empty() => {
                 let part = take(&mut tail, part_bytes);
-                Ok(Some((part.into(), Rest::Tail(tail, summary))))
+                Ok(Some((part.into(), Remainder::Tail(tail, summary))))
             }
-            Rest::Tail(_, summary) => {
+            Remainder::Tail(_, summary) => {
                 *read.lock() = Some(Ok(*summary));
                 Ok(None)
             }
@@ -137,12 +137,12 @@ struct PartReader {
     writer: SegmentObjectWriter,
     feed: Feed,
     memory: ByteBudget,
-    shape: Shape,
+    plan: UploadPlan,
     position: u64,
 }
 
 /// The state after a part.
-enum Rest {
+enum Remainder {
     More(Box<PartReader>),
     /// The bytes of the tail that did not fit into the part.
     Tail(Bytes, Box<SegmentSummary>),
@@ -154,16 +154,16 @@ fn take(from: &mut Bytes, max_bytes: u64) -> Bytes {
 
 impl PartReader {
     /// Waits for memory and reads the next part.
-    async fn next(self: Box<Self>) -> Result<(PutBody, Rest), TieringError> {
+    async fn next(self: Box<Self>) -> Result<(PutBody, Remainder), TieringError> {
         let limit = self
-            .shape
+            .plan
             .part_bytes
             .map_or(u64::MAX, |it| self.position + it);
         // Recompression never adds bytes.
         let left = self.source.size_in_bytes() - self.position;
         let reservation = self
             .memory
-            .acquire(left.min(self.shape.reserved_bytes))
+            .acquire(left.min(self.plan.reserved_bytes))
             .await;
         let read = tokio::task::spawn_blocking(move || {
             let (pieces, crc, rest) = self.read_until(limit)?;
@@ -176,7 +176,7 @@ impl PartReader {
     fn read_until(
         mut self: Box<Self>,
         limit: u64,
-    ) -> Result<(Vec<Bytes>, u32, Rest), TieringError> {
+    ) -> Result<(Vec<Bytes>, u32, Remainder), TieringError> {
         let base_offset = self.source.base_offset();
         let damaged = |why| TieringError::DamagedSource { base_offset, why };
         let mut pieces = Vec::new();
@@ -189,24 +189,24 @@ impl PartReader {
             yield_processor();
         }
         if !self.feed.is_done() {
-            return Ok((pieces, crc, Rest::More(self)));
+            return Ok((pieces, crc, Remainder::More(self)));
         }
         if self.source.is_local_log() {
             let epochs = self.source.leader_epochs();
             self.writer.check_epochs(&epochs).map_err(damaged)?;
         }
-        let extras = Extras {
+        let metadata = SegmentMetadata {
             aborted: self.source.aborted_transactions()?,
             epochs: self.source.leader_epochs(),
             producer_snapshot: self.source.producer_snapshot()?,
         };
         let (mut tail, summary) = self
             .writer
-            .finish(self.source.next_offset(), extras)
+            .finish(self.source.next_offset(), metadata)
             .map_err(damaged)?;
         let last = take(&mut tail, limit - self.position);
         crc = crc32c::crc32c_append(crc, &last);
         pieces.push(last);
-        Ok((pieces, crc, Rest::Tail(tail, Box::new(summary))))
+        Ok((pieces, crc, Remainder::Tail(tail, Box::new(summary))))
     }
 }

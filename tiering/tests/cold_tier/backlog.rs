@@ -15,7 +15,8 @@ async fn upload_all(leader: &Leader, log: &Log, from: usize) -> Result<i64, Tier
         .map(|at| Arc::new(log.source(at)) as _)
         .collect();
     Ok(leader
-        .upload_and_expire(&sources, log.next, None, 0, 0)
+        .uploader()
+        .upload_and_expire(Arc::clone(&sources[0]), &sources[1..], log.next, None, 0, 0)
         .await?
         .entry
         .next_offset())
@@ -92,6 +93,6 @@ async fn failures_in_a_backlog_leave_no_gap_and_no_orphan() {
             .count(),
         6
     );
-    assert_eq!(leader.uploaded_bytes(), 6 * MIB);
+    assert_eq!(leader.uploader().uploaded_bytes(), 6 * MIB);
     assert_reads(&leader, &log, 0, usize::MAX, true).await;
 }

@@ -144,7 +144,7 @@ async fn another_writer_of_the_same_epoch_is_fenced() {
             matches!(fenced, Err(TieringError::Fenced { by_epoch: 3, .. })),
             "{fenced:?}"
         );
-        assert!(one.has_written() && !other.has_written());
+        assert!(one.chain().has_written() && !other.chain().has_written());
     }
 }
 
@@ -266,12 +266,13 @@ async fn deletion_is_rejected_after_its_leadership_ends() {
             local_unuploaded_bytes: 0,
             without_grace: false,
         };
-        let expired = leader.partition.expire(everything, 1, 0).await;
+        let expired = leader.partition.retention().expire(everything, 1, 0).await;
         let is_refused = |error| matches!(error, TieringError::LeadershipOver { epoch: 1 });
         assert!(expired.is_err_and(is_refused));
         assert!(
             leader
                 .partition
+                .deleter()
                 .delete_all(1, 0)
                 .await
                 .is_err_and(is_refused)
@@ -292,6 +293,7 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
             let source = log.source(at);
             if at % 5 == 1 {
                 partition
+                    .uploader()
                     .record_gap(source.base..source.next, Vec::new(), 0, 0)
                     .await
                     .unwrap();
@@ -310,7 +312,7 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
             let mut offset = 0;
             let mut got = Vec::new();
             while offset < log.next {
-                let read = again.read(offset, max_bytes, true).await.unwrap();
+                let read = again.reader().read(offset, max_bytes, true).await.unwrap();
                 assert!(read.end_offset > offset);
                 got.extend(read.parts.concat());
                 offset = read.end_offset;
@@ -318,12 +320,17 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
             assert!(got == batches);
         }
         // Look up offsets and timestamps inside a gap.
-        let read = again.read(25, 1, true).await.unwrap();
+        let read = again.reader().read(25, 1, true).await.unwrap();
         assert!(read.parts.is_empty() || read.end_offset > 40);
-        let found = again.offset_for_timestamp(200, 0).await.unwrap().unwrap();
+        let found = again
+            .reader()
+            .offset_for_timestamp(200, 0)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(found.offset, 40);
-        again.max_timestamp(25).await.unwrap().unwrap();
-        assert_eq!(again.state_at(40).await.unwrap(), None);
+        again.reader().max_timestamp(25).await.unwrap().unwrap();
+        assert_eq!(again.producers().state_at(40).await.unwrap(), None);
         let request = ExpireRequest {
             log_start_offset: 0,
             retention_ms: -1,
@@ -448,7 +455,7 @@ async fn large_segments_are_uploaded_in_parts() {
             .upload(Arc::new(log.source(0)), log.next, 0)
             .await
             .unwrap();
-        let read = partition.read(0, usize::MAX, true).await.unwrap();
+        let read = partition.reader().read(0, usize::MAX, true).await.unwrap();
         assert_eq!(read.size_in_bytes, log.source(0).bytes.len());
         assert_eq!(read.end_offset, log.next);
         // A corrupt segment fails during the upload, and nothing is committed.

@@ -38,6 +38,7 @@ async fn upload(leader: &Leader, log: &KeyedLog) {
 async fn round(leader: &Leader, options: CompactionOptions) -> CompactionReport {
     let epoch = leader.leadership.epoch().unwrap();
     leader
+        .compactor()
         .compact(Offset::MAX, &options, &|| true, epoch, options.confirmed_ms)
         .await
         .unwrap()
@@ -66,7 +67,8 @@ async fn rounds_read_four_bytes_and_write_two_per_byte_produced_at_most() {
             }
             upload(&leader, &log).await;
             if leader
-                .plan_compaction(POLICY, 0)
+                .compactor()
+                .plan(POLICY, 0)
                 .await
                 .unwrap()
                 .due_end
@@ -85,7 +87,7 @@ async fn rounds_read_four_bytes_and_write_two_per_byte_produced_at_most() {
             }
         }
         let share = |of: fn(&CompactionReport) -> u64| {
-            reports.iter().map(of).sum::<u64>() as f64 / leader.uploaded_bytes() as f64
+            reports.iter().map(of).sum::<u64>() as f64 / leader.uploader().uploaded_bytes() as f64
         };
         let read = share(|it| it.read_bytes);
         let written = share(|it| it.written_bytes);
@@ -119,7 +121,9 @@ async fn a_round_without_disk_space_for_its_keys_reads_more_often() {
         },
     )
     .await;
-    assert!(report.spilled_bytes == 0 && report.read_bytes > 3 * leader.uploaded_bytes());
+    assert!(
+        report.spilled_bytes == 0 && report.read_bytes > 3 * leader.uploader().uploaded_bytes()
+    );
     assert_eq!(offsets(&leader).await, Vec::from_iter(200..400));
     assert_eq!(round(&leader, options(0)).await.written_bytes, 0);
 }
@@ -165,7 +169,8 @@ async fn an_imported_tombstone_gets_a_new_horizon_and_then_forces_one_round() {
     ] {
         assert_eq!(
             leader
-                .plan_compaction(POLICY, now_ms)
+                .compactor()
+                .plan(POLICY, now_ms)
                 .await
                 .unwrap()
                 .due_end
@@ -206,7 +211,10 @@ async fn a_round_that_is_no_longer_wanted_removes_nothing() {
     let (leader, mut log) = start().await;
     log.write(None, PLAIN, &[(1, true); 2]);
     upload(&leader, &log).await;
-    let ended = leader.compact(2, &options(0), &|| false, 0, 0).await;
+    let ended = leader
+        .compactor()
+        .compact(2, &options(0), &|| false, 0, 0)
+        .await;
     assert!(matches!(ended, Err(TieringError::SegmentsChanged)));
     assert_eq!(offsets(&leader).await, [0, 1]);
 }
@@ -225,16 +233,17 @@ async fn a_cleaned_log_replaces_the_chain_only_if_it_covers_all_offsets() {
     for range in [0..1, 1..5] {
         staged.push(
             leader
+                .replacer()
                 .stage(Arc::new(log.source(range)), 0, 0)
                 .await
                 .unwrap(),
         );
     }
     for part in staged.chunks(1) {
-        assert!(leader.replace_all(part, 0, 0).await.is_err());
+        assert!(leader.replacer().replace_all(part, 0, 0).await.is_err());
     }
     assert_eq!(offsets(&leader).await, [0, 1, 2]);
-    leader.replace_all(&staged, 0, 0).await.unwrap();
+    leader.replacer().replace_all(&staged, 0, 0).await.unwrap();
     assert_eq!(offsets(&leader).await, [0, 2, 4]);
 }
 

@@ -75,7 +75,11 @@ async fn k13_r7_r8_concurrent_readers_finish_with_a_cache_smaller_than_a_segment
         let mut offset = start;
         while offset < log.next {
             let end = assert_reads(leader, log, offset, 1000, true).await;
-            let (found, _) = leader.aborted_transactions(offset, end).await.unwrap();
+            let (found, _) = leader
+                .reader()
+                .aborted_transactions(offset, end)
+                .await
+                .unwrap();
             assert_eq!(found, [aborted]);
             offset = end;
         }
@@ -89,7 +93,7 @@ async fn k14_search_for_aborts_skips_segments_and_lists_without_aborts() {
     let aborted = upload_aborted(&open(&bucket, 0).await, &Log::regular(10, 1)).await;
     let reader = open(&bucket, 1).await;
     let before = store.gets();
-    let (found, _) = reader.aborted_transactions(0, 10).await.unwrap();
+    let (found, _) = reader.reader().aborted_transactions(0, 10).await.unwrap();
     assert_eq!(found, [aborted]);
     assert_eq!(store.gets() - before, 1);
 }
@@ -113,7 +117,7 @@ async fn k20_stalled_timestamp_lookup_does_not_block_other_work() {
         assert_reads(&leader, &log, 10, 1, true).await;
     };
     tokio::select! {
-        found = leader.offset_for_timestamp(0, 0) => panic!("the lookup ended first: {found:?}"),
+        found = leader.reader().offset_for_timestamp(0, 0) => panic!("the lookup ended first: {found:?}"),
         () = other_work => {}
     }
 }
@@ -142,7 +146,7 @@ async fn r3_repeated_commit_does_not_delete_the_live_object() {
     store.heal();
     assert_eq!(open(&bucket, 1).await.highest_offset(), Some(9));
     upload(&leader, &log, 0).await.unwrap();
-    leader.sweep(0, 0).await.unwrap();
+    leader.sweeper().sweep(0, 0).await.unwrap();
     leader.expire(0, expire_below(0)).await.unwrap();
     let reader = open(&bucket, 1).await;
     assert_eq!(reader.view().segment_count(), 1);
@@ -177,7 +181,7 @@ async fn r9_cached_indexes_are_evicted_at_their_size_limit() {
         let reader = lead(&tier(options), id(0), 1).await;
         let before = store.gets();
         for end in [10, 20, 10] {
-            assert!(reader.state_at(end).await.unwrap().is_some());
+            assert!(reader.producers().state_at(end).await.unwrap().is_some());
         }
         assert_eq!(store.gets() - before, gets, "limit {limit}");
     }
@@ -190,7 +194,11 @@ async fn r14_u1_timestamp_lookup_downloads_a_small_part_of_one_segment() {
     let log = Log::regular(3, 200);
     let leader = lead(&tier, id(0), 0).await;
     log.upload(&leader).await;
-    let found = leader.offset_for_timestamp(35_005, 0).await.unwrap();
+    let found = leader
+        .reader()
+        .offset_for_timestamp(35_005, 0)
+        .await
+        .unwrap();
     assert_eq!(found.unwrap().offset, 3505);
     let fetched = tier.metrics().cold_fetch_bytes.get();
     let segment = log.source(1).bytes.len() as u64;
@@ -221,7 +229,10 @@ async fn r21_damaged_manifest_does_not_block_a_deletion() {
     let leader = open(&bucket, 0).await;
     let log = Log::regular(3, 1);
     upload(&leader, &log, 0).await.unwrap();
-    let manifests = bucket.list(&leader.manifests_key(), None).await.unwrap();
+    let manifests = bucket
+        .list(&leader.chain().manifests_key(), None)
+        .await
+        .unwrap();
     store.overwrite(&manifests[0].key, "garbage").await.unwrap();
     let other = tier(small(&bucket));
     let found = other.survey().await.unwrap().partitions;
@@ -256,7 +267,7 @@ async fn a4_merge_planned_on_a_stale_manifest_is_not_committed() {
     let new = open(&bucket, 1).await;
     // The expired object still exists, so only the commit can stop the merge.
     old.expire(0, expire_below(10)).await.unwrap();
-    new.merge(merge_limits(2), 1, 0).await.unwrap();
+    new.merger().merge(merge_limits(2), 1, 0).await.unwrap();
     assert_eq!(new.view().manifest(), old.view().manifest());
     assert_reads(&new, &log, 10, 1, true).await;
 }

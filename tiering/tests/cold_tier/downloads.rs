@@ -113,7 +113,9 @@ enum Client {
 
 /// Reads one partition as a fetch does, checks the batches, and returns their size.
 async fn read(partition: &RemotePartition, log: &Log, offset: &mut Offset, cutoff: &Cutoff) -> u32 {
-    let read = partition.prepare_read(*offset..Offset::MAX, MIB as usize, false, cutoff);
+    let read = partition
+        .reader()
+        .prepare_read(*offset..Offset::MAX, MIB as usize, false, cutoff);
     let Some(read) = timeout(MS * 500, read).await.ok().and_then(Result::unwrap) else {
         return 0;
     };
@@ -205,7 +207,10 @@ async fn read_ahead_ends_where_the_local_log_starts() {
         let broker = Broker::open(&stored(&log, 1).await, 1, MS * 40).await;
         let mut offset = 0;
         while offset < local_start {
-            let read = broker.partitions[0].read_range(offset..local_start, MIB as usize, true);
+            let read =
+                broker.partitions[0]
+                    .reader()
+                    .read_range(offset..local_start, MIB as usize, true);
             offset = read.await.unwrap().end_offset;
         }
         sleep(MS * 5000).await;
@@ -219,7 +224,9 @@ async fn abandoned_reads_stay_within_the_memory_and_do_not_block_others() {
     let broker = Broker::open(&stored(&log, 300).await, 300, MS * 40).await;
     let cutoff = Cutoff::default();
     let reads = broker.partitions.iter().map(async |partition| {
-        let read = partition.prepare_read(0..log.next, MIB as usize, true, &cutoff);
+        let read = partition
+            .reader()
+            .prepare_read(0..log.next, MIB as usize, true, &cutoff);
         drop(timeout(MS * 5000, read).await);
     });
     join_all(reads).await;

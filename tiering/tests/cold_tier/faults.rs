@@ -177,7 +177,7 @@ async fn read_all(reader: &RemotePartition, end: i64) -> (Vec<u8>, Option<Tierin
     let mut got = Vec::new();
     let mut at = 0;
     while at < end {
-        match reader.read(at, 1 << 20, true).await {
+        match reader.reader().read(at, 1 << 20, true).await {
             Ok(read) => {
                 assert!(read.end_offset > at);
                 assert_eq!(
@@ -286,7 +286,7 @@ async fn corrupt_segment_object_is_detected() {
             let mut options = small(&bucket);
             options.chunk_bytes = chunk_bytes;
             let reader = lead(&tier(options), id(0), 0).await;
-            let error = reader.read(0, 1 << 20, true).await.unwrap_err();
+            let error = reader.reader().read(0, 1 << 20, true).await.unwrap_err();
             assert!(error.is_corruption(), "{error:?}");
         }
         bucket
@@ -294,7 +294,7 @@ async fn corrupt_segment_object_is_detected() {
             .await
             .unwrap();
         let reader = lead(&tier(small(&bucket)), id(0), 0).await;
-        let gone = reader.read(0, 1 << 20, true).await.unwrap_err();
+        let gone = reader.reader().read(0, 1 << 20, true).await.unwrap_err();
         assert!(gone.is_gone() && gone.to_string().contains(&key), "{gone}");
         // The manifest still lists the segment, which shows that something outside Strandline
         // deleted it.
@@ -350,7 +350,14 @@ async fn damage_in_a_manifest_or_list_is_a_clear_error() {
         .await
         .unwrap();
     let reader = lead(&tier(small(&bucket)), id(0), 0).await;
-    assert!(reader.read(0, 100, true).await.unwrap_err().is_corruption());
+    assert!(
+        reader
+            .reader()
+            .read(0, 100, true)
+            .await
+            .unwrap_err()
+            .is_corruption()
+    );
     // Reads that do not need the list succeed.
     assert_reads(&reader, &log, 85, 1000, true).await;
     store.overwrite(&list, good).await.unwrap();
@@ -399,7 +406,7 @@ async fn reads_survive_a_short_outage() {
     );
     assert_reads(&partition, &log, 0, 1000, true).await;
     store.plan(On::Get, "", std::iter::repeat_n(Some(Fault::Before), 1000));
-    let error = partition.read(45, 1000, true).await.unwrap_err();
+    let error = partition.reader().read(45, 1000, true).await.unwrap_err();
     assert!(error.is_retriable() && !error.is_corruption(), "{error:?}");
     store.heal();
     assert_reads(&partition, &log, 45, 1000, true).await;

@@ -142,13 +142,14 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
                 .await
                 .unwrap();
             let before = site.manifests().await;
-            reader.refresh().await.unwrap();
+            reader.chain().refresh().await.unwrap();
             assert_eq!(reader.view().end_offset(), Some(10 * end as i64));
             assert_eq!(site.manifests().await, before);
             if end == 7 {
                 // As in a rebuild.
                 leadership.begin(LATER_EPOCH + 1);
                 reader
+                    .chain()
                     .take_over(LATER_EPOCH + 1, COPIED_MS as i64)
                     .await
                     .unwrap();
@@ -182,7 +183,7 @@ async fn a_manifest_that_may_be_stale_gives_only_its_own_segment_and_only_for_a_
         }
         let next = site.lead(LATER_EPOCH + 1).await;
         assert_eq!(next.view().end_offset(), Some(50));
-        next.refresh_for_gap().await.unwrap();
+        next.chain().refresh_for_gap().await.unwrap();
         let view = next.view();
         let end = if has_segment { 60 } else { 50 };
         assert_eq!(
@@ -199,7 +200,7 @@ async fn restored_manifests_fill_the_gap_of_a_later_leader_and_keep_its_uploads(
         site.upload(1, 5..7, LOST_MS).await;
         let lost = site.lose(8).await;
         let later = site.lead(LATER_EPOCH).await;
-        let gap = later.record_gap(
+        let gap = later.uploader().record_gap(
             50..10 * gap_end as i64,
             Vec::new(),
             LATER_EPOCH,
@@ -212,7 +213,7 @@ async fn restored_manifests_fill_the_gap_of_a_later_leader_and_keep_its_uploads(
         }
         restore(&lost, COPIED_MS);
         if is_running {
-            later.refresh().await.unwrap();
+            later.chain().refresh().await.unwrap();
             assert_reads(&later, &site.log, 50, 1, true).await;
         }
         let next = site.lead(LATER_EPOCH + 1).await;
@@ -231,7 +232,11 @@ async fn a_later_chain_that_lacks_an_object_does_not_replace_an_intact_one() {
         site.upload(1, 5..merged_end, LOST_MS).await;
         let leader = site.lead(2).await;
         let limits = merge_limits(merged_end - 4);
-        leader.merge(limits, 2, LOST_MS as i64).await.unwrap();
+        leader
+            .merger()
+            .merge(limits, 2, LOST_MS as i64)
+            .await
+            .unwrap();
         site.delete_segment(40, 0).await;
         let lost = site.lose(20).await;
         site.upload(LATER_EPOCH, 5..end / 10, LATER_MS).await;
@@ -250,7 +255,7 @@ async fn without_a_join_the_later_chain_applies_unless_a_new_leader_can_upload_i
         site.upload(1, 5..7, LOST_MS).await;
         if has_merged {
             let leader = site.lead(2).await;
-            let merge = leader.merge(merge_limits(3), 2, LOST_MS as i64);
+            let merge = leader.merger().merge(merge_limits(3), 2, LOST_MS as i64);
             merge.await.unwrap();
         }
         let lost = site.lose(8).await;
@@ -274,11 +279,11 @@ async fn without_a_join_the_later_chain_applies_unless_a_new_leader_can_upload_i
         }
         restore(&lost, COPIED_MS);
         if is_running {
-            later.refresh().await.unwrap();
+            later.chain().refresh().await.unwrap();
         } else {
             let next = site.lead(LATER_EPOCH + 1).await;
             assert_eq!(next.view().end_offset(), Some(70));
-            next.refresh_for_gap().await.unwrap();
+            next.chain().refresh_for_gap().await.unwrap();
         }
         let last = site.lead(LATER_EPOCH + 2).await;
         for offset in [50, 89] {
@@ -321,14 +326,14 @@ async fn a_reader_that_knew_the_lost_manifests_finds_the_later_chain() {
         if knows_all {
             restore(&lost, LOST_MS);
             for _ in 0..2 {
-                reader.refresh().await.unwrap();
+                reader.chain().refresh().await.unwrap();
             }
             lost.iter().for_each(|it| fs::remove_file(&it.0).unwrap());
         }
         site.upload(LATER_EPOCH, 5..7, LATER_MS).await;
         restore(&lost, LOST_MS);
         for _ in 0..2 {
-            reader.refresh().await.unwrap();
+            reader.chain().refresh().await.unwrap();
         }
         assert_eq!(reader.view().end_offset(), Some(70));
     }

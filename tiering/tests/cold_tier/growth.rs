@@ -70,7 +70,10 @@ async fn a_large_manifest_of_an_older_release_is_evictable_and_its_next_commit_w
         (3, 0)
     );
     // The scrub must not look for the list.
-    assert_eq!(leader.unlisted(&[]).await.unwrap(), Vec::<String>::new());
+    assert_eq!(
+        leader.scrubber().unlisted(&[]).await.unwrap(),
+        Vec::<String>::new()
+    );
     assert_eq!(
         leader
             .expire(2500, older_than(1000))
@@ -114,7 +117,13 @@ async fn searches_read_a_list_only_if_it_has_their_result() {
     );
     assert_eq!(store.gets(), before);
     assert_eq!(
-        leader.max_timestamp(0).await.unwrap().unwrap().offset,
+        leader
+            .reader()
+            .max_timestamp(0)
+            .await
+            .unwrap()
+            .unwrap()
+            .offset,
         log.next - 1
     );
     assert!(store.gets() - before <= 2, "only the last segment is read");
@@ -126,10 +135,16 @@ async fn searches_read_a_list_only_if_it_has_their_result() {
             ..older_than(-1)
         },
     ] {
-        request.log_start_offset = leader.start_after_expiry(&request, now_ms).await.unwrap();
+        request.log_start_offset = leader
+            .retention()
+            .start_after_expiry(&request, now_ms)
+            .await
+            .unwrap();
         assert_eq!(request.log_start_offset, 2500);
         assert_eq!(
-            leader.known_start_after_expiry(&request, now_ms),
+            leader
+                .retention()
+                .known_start_after_expiry(&request, now_ms),
             Some(2500)
         );
     }
@@ -137,9 +152,15 @@ async fn searches_read_a_list_only_if_it_has_their_result() {
         log_start_offset: 2500,
         ..older_than(20_000)
     };
-    assert_eq!(leader.known_start_after_expiry(&later, now_ms + 100), None);
     assert_eq!(
         leader
+            .retention()
+            .known_start_after_expiry(&later, now_ms + 100),
+        None
+    );
+    assert_eq!(
+        leader
+            .retention()
             .start_after_expiry(&later, now_ms + 100)
             .await
             .unwrap(),
@@ -168,6 +189,7 @@ async fn a_round_of_compaction_overlaps_its_requests() {
             ..keyed::options(0)
         };
         leader
+            .compactor()
             .compact(log.next, &options, &|| true, 0, 0)
             .await
             .unwrap();

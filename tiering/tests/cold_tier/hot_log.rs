@@ -59,14 +59,14 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
         let mut offset = 0;
         let mut got = Vec::new();
         while offset < end {
-            let read = partition.read(offset, 1500, true).await.unwrap();
+            let read = partition.reader().read(offset, 1500, true).await.unwrap();
             got.extend(read.parts.concat());
             offset = read.end_offset;
         }
         let all: Vec<u8> = expected.iter().flat_map(|batch| batch.to_bytes()).collect();
         assert!(got == all, "{} bytes of {}", got.len(), all.len());
         assert_eq!(partition.view().epoch_for_offset(5), Some(3));
-        let (snapshot, _) = partition.state_at(end).await.unwrap().unwrap();
+        let (snapshot, _) = partition.producers().state_at(end).await.unwrap().unwrap();
         assert!(!snapshot.is_empty());
     }
     logs.close().unwrap();

@@ -148,6 +148,7 @@ impl KeyedLog {
         }
         let batches = split(
             chain
+                .reader()
                 .read(from, max_bytes, true)
                 .await
                 .unwrap()
@@ -156,7 +157,11 @@ impl KeyedLog {
                 .into(),
         );
         let end = batches.last().unwrap().header().next_offset();
-        let (mut aborted, _) = chain.aborted_transactions(from, end).await.unwrap();
+        let (mut aborted, _) = chain
+            .reader()
+            .aborted_transactions(from, end)
+            .await
+            .unwrap();
         aborted.extend(
             self.aborted
                 .iter()
@@ -182,7 +187,7 @@ pub(crate) async fn tiered(chain: &RemotePartition) -> Vec<Batch> {
     let mut all = Vec::new();
     let mut at = chain.view().log_start_offset();
     while Some(at) < chain.view().end_offset() {
-        let read = chain.read(at, 1 << 20, true).await.unwrap();
+        let read = chain.reader().read(at, 1 << 20, true).await.unwrap();
         all.extend(split(read.parts.concat().into()));
         at = read.end_offset;
     }

@@ -58,12 +58,12 @@ proptest! {
             let all: Vec<_> = all.filter(|(offset, _)| *offset >= from).collect();
             for timestamp in 0..70 {
                 let expected = all.iter().find(|(_, t)| *t >= timestamp).copied();
-                let found = partition.offset_for_timestamp(timestamp, from).await.unwrap();
+                let found = partition.reader().offset_for_timestamp(timestamp, from).await.unwrap();
                 assert_eq!(found.map(|f| (f.offset, f.timestamp)), expected, "time {timestamp}");
             }
             let greatest = all.iter().map(|(_, t)| *t).max();
             let expected = all.iter().find(|(_, t)| Some(*t) == greatest).copied();
-            let found = partition.max_timestamp(from).await.unwrap();
+            let found = partition.reader().max_timestamp(from).await.unwrap();
             assert_eq!(found.map(|f| (f.offset, f.timestamp)), expected);
         });
     }
@@ -83,13 +83,13 @@ async fn lookup_uses_the_header_of_an_undecodable_batch() {
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
     log.upload(&partition).await;
     let at = |found: Option<TimestampedOffset>| found.map(|f| (f.offset, f.timestamp));
-    let find = partition.offset_for_timestamp(5, 0).await;
+    let find = partition.reader().offset_for_timestamp(5, 0).await;
     assert_eq!(at(find.unwrap()), Some((5, 5)));
-    let find = partition.offset_for_timestamp(50, 0).await;
+    let find = partition.reader().offset_for_timestamp(50, 0).await;
     assert_eq!(at(find.unwrap()), Some((10, 109)));
-    let find = partition.offset_for_timestamp(50, 15).await;
+    let find = partition.reader().offset_for_timestamp(50, 15).await;
     assert_eq!(at(find.unwrap()), Some((15, 109)));
-    let greatest = partition.max_timestamp(0).await;
+    let greatest = partition.reader().max_timestamp(0).await;
     assert_eq!(at(greatest.unwrap()), Some((19, 109)));
 }
 
@@ -97,8 +97,11 @@ async fn lookup_uses_the_header_of_an_undecodable_batch() {
 async fn nothing_is_found_in_an_empty_tier() {
     let (_, bucket) = faulty();
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
-    assert_eq!(partition.offset_for_timestamp(0, 0).await.unwrap(), None);
-    assert_eq!(partition.max_timestamp(0).await.unwrap(), None);
+    assert_eq!(
+        partition.reader().offset_for_timestamp(0, 0).await.unwrap(),
+        None
+    );
+    assert_eq!(partition.reader().max_timestamp(0).await.unwrap(), None);
     assert_eq!(partition.view().epoch_for_offset(0), None);
     assert_eq!(partition.view().end_offset_for_epoch(0), None);
 }
@@ -130,7 +133,7 @@ async fn epochs_are_derived_from_the_batches() {
     assert_eq!(view.end_offset_for_epoch(1), Some((0, 20)));
     assert_eq!(view.end_offset_for_epoch(2), Some((2, 40)));
     assert_eq!(view.end_offset_for_epoch(9), Some((5, 60)));
-    let found = partition.offset_for_timestamp(0, 0).await.unwrap();
+    let found = partition.reader().offset_for_timestamp(0, 0).await.unwrap();
     assert_eq!(
         found,
         Some(TimestampedOffset {
@@ -140,14 +143,14 @@ async fn epochs_are_derived_from_the_batches() {
         })
     );
     // S-31
-    let (snapshot, epochs) = partition.state_at(50).await.unwrap().unwrap();
+    let (snapshot, epochs) = partition.producers().state_at(50).await.unwrap().unwrap();
     assert_eq!(&snapshot[..], b"snapshot 1");
     assert_eq!(epochs.len(), 3);
     assert_eq!(
-        partition.state_at(30).await.unwrap().unwrap().1,
+        partition.producers().state_at(30).await.unwrap().unwrap().1,
         [start(0, 0), start(2, 20)]
     );
-    assert_eq!(partition.state_at(31).await.unwrap(), None);
+    assert_eq!(partition.producers().state_at(31).await.unwrap(), None);
     // S-13: epochs that end at or before the log start offset are dropped.
     let expire = async |log_start_offset| {
         let request = ExpireRequest {
@@ -193,7 +196,11 @@ async fn k15_r15_aborted_transactions_are_found_across_segments() {
     let find = |from, upper| {
         let partition = Arc::clone(&partition.partition);
         async move {
-            let (found, complete) = partition.aborted_transactions(from, upper).await.unwrap();
+            let (found, complete) = partition
+                .reader()
+                .aborted_transactions(from, upper)
+                .await
+                .unwrap();
             (
                 found.iter().map(|a| a.producer_id).collect::<Vec<_>>(),
                 complete,

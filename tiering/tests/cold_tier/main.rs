@@ -4,7 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod backlog;
-mod borrowing;
 mod chain;
 mod compaction;
 mod complaints;
@@ -17,7 +16,6 @@ mod hot_log;
 mod inspect;
 mod keyed;
 mod lookups;
-mod mending;
 mod merge;
 mod model;
 mod month;
@@ -25,10 +23,12 @@ mod producers;
 mod read;
 mod recompression;
 mod released;
+mod repair;
 mod replay;
 mod requests;
 mod retention;
 mod scaled;
+mod shallow_copy;
 mod storage_class;
 mod support;
 mod sweep;
@@ -53,14 +53,14 @@ fn futures_can_be_spawned(
     assert_send(tier.open_partition(support::id(0), Leadership::default()));
     assert_send(tier.bucket().probe());
     assert_send(tier.close());
-    assert_send(partition.take_over(0, 0));
-    assert_send(partition.refresh());
-    assert_send(partition.upload(source, 0, 0, 0));
-    assert_send(partition.read(0, 1, true));
-    assert_send(partition.offset_for_timestamp(0, 0));
-    assert_send(partition.max_timestamp(0));
-    assert_send(partition.aborted_transactions(0, 1));
-    assert_send(partition.state_at(0));
-    assert_send(partition.expire(request, 0, 0));
-    assert_send(partition.delete_all(0, 0));
+    assert_send(partition.chain().take_over(0, 0));
+    assert_send(partition.chain().refresh());
+    assert_send(partition.uploader().upload(source, 0, 0, 0));
+    assert_send(partition.reader().read(0, 1, true));
+    assert_send(partition.reader().offset_for_timestamp(0, 0));
+    assert_send(partition.reader().max_timestamp(0));
+    assert_send(partition.reader().aborted_transactions(0, 1));
+    assert_send(partition.producers().state_at(0));
+    assert_send(partition.retention().expire(request, 0, 0));
+    assert_send(partition.deleter().delete_all(0, 0));
 }

@@ -33,25 +33,26 @@ async fn r18_x2_merged_segment_has_the_records_and_indexes_of_its_parts() {
         leader.upload(Arc::new(source), 30, 0).await.unwrap();
     }
     let follower = lead(&tier(small(&bucket)), id(0), 0).await;
-    let state = leader.state_at(30).await.unwrap();
-    leader.merge(merge_limits(3), 5, 0).await.unwrap();
+    let state = leader.producers().state_at(30).await.unwrap();
+    leader.merger().merge(merge_limits(3), 5, 0).await.unwrap();
     assert_eq!(leader.view().segment_count(), 1);
     // The parts stay readable during the grace period.
     assert_reads(&follower, &log, 0, 1, true).await;
     leader.expire(0, expire_below(0)).await.unwrap();
-    let gone = follower.read(20, 1, true).await.unwrap_err();
+    let gone = follower.reader().read(20, 1, true).await.unwrap_err();
     let (key, last) = gone.missing_segment().unwrap();
     assert!(!leader.view().references(key, last));
     for offset in 0..30 {
         assert_eq!(assert_reads(&leader, &log, offset, 1 << 20, true).await, 30);
     }
-    assert_eq!(leader.state_at(30).await.unwrap(), state);
+    assert_eq!(leader.producers().state_at(30).await.unwrap(), state);
     assert_eq!(
-        leader.aborted_transactions(0, 10).await.unwrap().0,
+        leader.reader().aborted_transactions(0, 10).await.unwrap().0,
         [aborted]
     );
     assert_eq!(
         leader
+            .reader()
             .offset_for_timestamp(200, 0)
             .await
             .unwrap()
@@ -73,7 +74,7 @@ async fn merge_respects_its_limits_and_never_repeats() {
         (two, 2),
         (two, 2),
     ] {
-        leader.merge(limits, 0, 0).await.unwrap();
+        leader.merger().merge(limits, 0, 0).await.unwrap();
         assert_eq!(leader.view().segment_count(), segments, "{limits:?}");
     }
 }
@@ -96,7 +97,7 @@ async fn x2_fewer_segments_are_merged_if_the_time_span_is_short() {
         for at in 0..11 {
             let source = Arc::new(log.source(at));
             leader.upload(source, log.next, 0).await.unwrap();
-            leader.merge(limits, 0, 0).await.unwrap();
+            leader.merger().merge(limits, 0, 0).await.unwrap();
         }
         assert_eq!(leader.view().segment_count(), segments);
         for offset in (0..log.next).step_by(10) {
@@ -118,6 +119,7 @@ async fn damaged_segment_is_not_merged() {
     bucket.put(&key, bytes::Bytes::from(bytes)).await.unwrap();
     assert!(
         leader
+            .merger()
             .merge(merge_limits(2), 0, 0)
             .await
             .unwrap_err()

@@ -48,10 +48,10 @@ async fn count(interval_ms: i64, retention_ms: i64, is_small: bool) -> ([u64; 3]
             log.push(&[Spec::plain(1, 1, now_ms + HOUR_MS / 2)]);
             let source = Arc::new(log.source(log.segments.len() - 1));
             leader.upload(source, log.next, now_ms).await.unwrap();
-            leader.merge(limits, 0, now_ms).await.unwrap();
+            leader.merger().merge(limits, 0, now_ms).await.unwrap();
         }
         if now_ms % (24 * HOUR_MS) == 0 {
-            leader.sweep(0, now_ms).await.unwrap();
+            leader.sweeper().sweep(0, now_ms).await.unwrap();
         }
     }
     let after = count();

@@ -83,7 +83,12 @@ impl World {
 
     async fn assert_state(&self) {
         let replica = open(&self.bucket, 0).await;
-        let (found, _) = replica.state_at(self.log.next).await.unwrap().unwrap();
+        let (found, _) = replica
+            .producers()
+            .state_at(self.log.next)
+            .await
+            .unwrap()
+            .unwrap();
         assert!(
             found == self.snapshot(),
             "{} bytes instead of {}",
@@ -93,6 +98,7 @@ impl World {
         let open = self.producers.values().filter(|it| it.1 >= 0).count();
         assert_eq!(
             replica
+                .producers()
                 .open_transactions_at(self.log.next)
                 .await
                 .unwrap()
@@ -109,7 +115,7 @@ async fn idle_producers_are_stored_once_and_outlive_their_records() {
         assert!(world.upload().await < 2000);
         world.change_leader().await;
     }
-    world.leader.sweep(world.epoch, 0).await.unwrap();
+    world.leader.sweeper().sweep(world.epoch, 0).await.unwrap();
     world.leader.expire(0, expire_below(30)).await.unwrap();
     world.leader.expire(0, expire_below(30)).await.unwrap();
     assert_eq!(world.parts().await.len(), 1);
@@ -133,12 +139,13 @@ async fn a_damaged_part_is_reported_and_the_next_upload_replaces_it() {
     assert!(
         world
             .leader
+            .producers()
             .state_at(world.log.next)
             .await
             .unwrap_err()
             .is_corruption()
     );
-    world.leader.check_producers().await.unwrap();
+    world.leader.producers().check().await.unwrap();
     world.upload().await;
     world.assert_state().await;
 }
@@ -153,7 +160,8 @@ async fn a_missing_part_costs_only_its_producers_until_the_next_upload() {
     world.bucket.delete_many(&keys).await.unwrap();
     let (rest, lost) = world
         .leader
-        .producers_at(world.log.next)
+        .producers()
+        .snapshot_at(world.log.next)
         .await
         .unwrap()
         .unwrap();
@@ -243,6 +251,7 @@ async fn random_histories_keep_the_exact_state_in_few_parts() {
             assert!(world.upload().await < 46 * active + 20_000);
             world
                 .leader
+                .merger()
                 .merge(merge_limits(2), world.epoch, 0)
                 .await
                 .unwrap();

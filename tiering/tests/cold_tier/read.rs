@@ -97,7 +97,7 @@ proptest! {
                 assert!(end > offset);
                 offset = end;
             }
-            let end = partition.read(offset, max_bytes, true).await;
+            let end = partition.reader().read(offset, max_bytes, true).await;
             assert!(matches!(end, Err(TieringError::OutOfRange { .. })));
         });
     }
@@ -116,7 +116,7 @@ async fn reads_match_the_model_on_every_store() {
             }
         }
         for outside in [-1, log.next, log.next + 100] {
-            let read = partition.read(outside, 100, true).await;
+            let read = partition.reader().read(outside, 100, true).await;
             assert!(matches!(read, Err(TieringError::OutOfRange { .. })));
         }
     }
@@ -133,9 +133,9 @@ async fn a_small_read_does_not_keep_its_chunk() {
         (options.chunk_bytes, options.response_budget_bytes) = (1 << 20, room);
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
-        let whole = partition.read(0, usize::MAX, true).await.unwrap();
+        let whole = partition.reader().read(0, usize::MAX, true).await.unwrap();
         assert!(!whole.parts[0].is_unique());
-        let small = partition.read(10, 1, true).await.unwrap();
+        let small = partition.reader().read(10, 1, true).await.unwrap();
         assert_eq!(small.parts.len(), 1);
         // A slice may have its own reference count, so `is_unique` cannot show whether it shares
         // the chunk's memory. Compare addresses instead.
@@ -167,7 +167,7 @@ async fn read_at_a_missing_offset_returns_the_next_batch() {
     }
     for offset in 0..120 {
         assert_reads(&partition, &log, offset, 10_000, true).await;
-        let one = partition.read(offset, 1, true).await.unwrap();
+        let one = partition.reader().read(offset, 1, true).await.unwrap();
         assert!(one.size_in_bytes > 0);
     }
     // A read also skips missing offsets at the end of the tier.
@@ -176,7 +176,7 @@ async fn read_at_a_missing_offset_returns_the_next_batch() {
     let mut source = log.source(2);
     source.next = 120;
     other.upload(Arc::new(source), 1 << 40, 0).await.unwrap();
-    let read = other.read(100, 1, true).await.unwrap();
+    let read = other.reader().read(100, 1, true).await.unwrap();
     assert_eq!((read.size_in_bytes, read.end_offset), (0, 120));
 }
 
@@ -228,7 +228,7 @@ async fn k8_fill_continues_after_its_reader_is_cancelled() {
         [Some(Fault::Slow(std::time::Duration::from_millis(100)))],
     );
     let short = std::time::Duration::from_millis(10);
-    let gone = tokio::time::timeout(short, partition.read(0, 1 << 20, true)).await;
+    let gone = tokio::time::timeout(short, partition.reader().read(0, 1 << 20, true)).await;
     assert!(gone.is_err());
     assert_reads(&partition, &log, 0, 1 << 20, true).await;
     assert_eq!(store.gets() - before, 1);

@@ -48,6 +48,7 @@ pub(crate) async fn write(bucket: &Arc<Bucket>) {
     };
     partition.expire(5000, request).await.unwrap();
     partition
+        .uploader()
         .record_gap(200..210, Vec::new(), 5, 5000)
         .await
         .unwrap();
@@ -94,9 +95,13 @@ async fn buckets_of_released_versions_can_be_read_and_continued() {
         }
         assert_eq!(view.epoch_for_offset(119), Some(2));
         assert_eq!(view.epoch_for_offset(120), Some(5));
-        let (aborted, _) = partition.aborted_transactions(25, 200).await.unwrap();
+        let (aborted, _) = partition
+            .reader()
+            .aborted_transactions(25, 200)
+            .await
+            .unwrap();
         assert_eq!((aborted.len(), aborted[0].last_offset), (1, 150));
-        let (snapshot, _) = partition.state_at(160).await.unwrap().unwrap();
+        let (snapshot, _) = partition.producers().state_at(160).await.unwrap().unwrap();
         assert_eq!(snapshot, "snapshot 7");
         // Append more segments, so that the old version's entries move into lists in the new
         // format.

@@ -112,7 +112,10 @@ async fn r14_seek_takes_one_round_trip() {
             let began = Instant::now();
             let before = store.gets();
             if is_by_time {
-                let found = reader.offset_for_timestamp(header.max_timestamp, 0).await;
+                let found = reader
+                    .reader()
+                    .offset_for_timestamp(header.max_timestamp, 0)
+                    .await;
                 assert_eq!(found.unwrap().unwrap().offset, header.last_offset());
             } else {
                 assert_reads(reader, &log, header.last_offset(), MIB as usize, true).await;
@@ -137,9 +140,9 @@ async fn r14_seek_by_time_skips_deleted_records() {
             let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
             let began = Instant::now();
             let found = if expected == from {
-                reader.offset_for_timestamp(1, from).await
+                reader.reader().offset_for_timestamp(1, from).await
             } else {
-                reader.max_timestamp(from).await
+                reader.reader().max_timestamp(from).await
             };
             assert_eq!(found.unwrap().unwrap().offset, expected);
             assert!(began.elapsed() < latency * 2, "{expected}");
@@ -157,7 +160,7 @@ async fn r14_seek_into_a_sealed_list_takes_one_round_trip() {
     log.upload(&lead(&tier(options), id(0), 0).await).await;
     let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
     assert_eq!(reader.view().manifest().sealed.len(), 2);
-    reader.preload_lists();
+    reader.chain().preload_lists();
     sleep(latency * 3).await;
     let began = Instant::now();
     assert_reads(reader, &log, 5, MIB as usize, true).await;

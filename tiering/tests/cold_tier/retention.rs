@@ -46,7 +46,7 @@ async fn expired_objects_are_deleted_after_the_grace_period() {
         // The objects remain for readers with an older view.
         assert_eq!(objects(&bucket).await.0, 12);
         assert!(matches!(
-            partition.read(104, 100, true).await,
+            partition.reader().read(104, 100, true).await,
             Err(TieringError::OutOfRange { .. })
         ));
         for offset in [105, 119, 120, 199] {
@@ -83,8 +83,8 @@ async fn objects_are_deleted_when_no_segment_is_left() {
     };
     partition.expire(1 << 40, request).await.unwrap();
     assert_eq!(partition.view().base_offset(), None);
-    assert!(!partition.has_due_deletes((1 << 40) + 999));
-    assert!(partition.has_due_deletes((1 << 40) + 1000));
+    assert!(!partition.retention().has_due_deletes((1 << 40) + 999));
+    assert!(partition.retention().has_due_deletes((1 << 40) + 1000));
     partition.expire((1 << 40) + 1000, request).await.unwrap();
     assert_eq!(objects(&bucket).await.0, 0);
 }
@@ -104,9 +104,9 @@ async fn a_clock_that_was_ahead_does_not_postpone_deletions() {
     let ahead = 1 << 40;
     partition.expire(ahead, request).await.unwrap();
     // The clock is right again.
-    assert!(partition.has_due_deletes(5000));
+    assert!(partition.retention().has_due_deletes(5000));
     partition.expire(5000, request).await.unwrap();
-    assert!(!partition.has_due_deletes(5999));
+    assert!(!partition.retention().has_due_deletes(5999));
     assert_eq!(objects(&bucket).await.0, 3);
     partition.expire(6000, request).await.unwrap();
     assert_eq!(objects(&bucket).await.0, 2);

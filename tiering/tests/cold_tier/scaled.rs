@@ -68,7 +68,7 @@ pub(crate) async fn consume(partitions: &[Arc<RemotePartition>], from: Offset, t
         .collect();
     while !readers.is_empty() {
         let reads = readers.iter_mut().map(async |(partition, offset)| {
-            let read = partition.read(*offset, MIB as usize, true);
+            let read = partition.reader().read(*offset, MIB as usize, true);
             if let Ok(read) = timeout(Duration::from_millis(500), read).await {
                 *offset = read.unwrap().end_offset;
             }

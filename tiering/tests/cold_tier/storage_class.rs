@@ -31,6 +31,7 @@ async fn large_objects_move_once_when_they_are_old_enough() {
         let before = bucket.metrics().requests(Op::Put, "ok");
         assert!(
             !leader
+                .storage_classes()
                 .move_to_class(class, 100, epoch, now_ms)
                 .await
                 .unwrap()

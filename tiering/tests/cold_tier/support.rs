@@ -222,7 +222,10 @@ impl Leader {
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
         let epoch = self.epoch();
-        self.partition.upload(source, limit, epoch, now_ms).await
+        self.partition
+            .uploader()
+            .upload(source, limit, epoch, now_ms)
+            .await
     }
 
     pub(crate) async fn expire(
@@ -230,15 +233,21 @@ impl Leader {
         now_ms: i64,
         request: ExpireRequest,
     ) -> Result<Expired, TieringError> {
-        self.partition.expire(request, self.epoch(), now_ms).await
+        self.partition
+            .retention()
+            .expire(request, self.epoch(), now_ms)
+            .await
     }
 
     pub(crate) async fn take_over(&self, now_ms: i64) -> Result<(), TieringError> {
-        self.partition.take_over(self.epoch(), now_ms).await
+        self.partition.chain().take_over(self.epoch(), now_ms).await
     }
 
     pub(crate) async fn delete_all(&self, now_ms: i64) -> Result<(), TieringError> {
-        self.partition.delete_all(self.epoch(), now_ms).await
+        self.partition
+            .deleter()
+            .delete_all(self.epoch(), now_ms)
+            .await
     }
 }
 
@@ -270,7 +279,11 @@ pub(crate) async fn assert_reads(
     max_bytes: usize,
     min_one: bool,
 ) -> Offset {
-    let read = partition.read(offset, max_bytes, min_one).await.unwrap();
+    let read = partition
+        .reader()
+        .read(offset, max_bytes, min_one)
+        .await
+        .unwrap();
     let got: Vec<u8> = read.parts.iter().flatten().copied().collect();
     assert_eq!(got.len(), read.size_in_bytes);
     let (mut expected, mut end) = log.expected(offset, max_bytes, min_one);

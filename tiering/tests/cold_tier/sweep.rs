@@ -33,7 +33,11 @@ async fn r4_x1_sweep_deletes_only_redundant_objects_and_abandoned_uploads() {
     let bucket = bucket(&format!("file://{}", dir.path().display()));
     let leader = lead(&tier(small(&bucket)), id(0), 3).await;
     Log::regular(5, 1).upload(&leader).await;
-    leader.record_gap(50..60, Vec::new(), 3, 0).await.unwrap();
+    leader
+        .uploader()
+        .record_gap(50..60, Vec::new(), 3, 0)
+        .await
+        .unwrap();
     let list = keys().absolute(&format!("sealed/0-0-0-0-{}", Uuid::nil()));
     let deleted = [
         orphan(0, 1),
@@ -56,7 +60,7 @@ async fn r4_x1_sweep_deletes_only_redundant_objects_and_abandoned_uploads() {
         std::fs::write(dir.path().join(key), "x").unwrap();
     }
     let exists = |key: &&String| dir.path().join(key).exists();
-    leader.sweep(3, 0).await.unwrap();
+    leader.sweeper().sweep(3, 0).await.unwrap();
     assert_eq!(
         deleted.iter().filter(exists).count(),
         3,
@@ -72,7 +76,7 @@ async fn sweep_deletes_nothing_after_manifests_were_lost() {
     let bucket = bucket("memory:");
     let leader = lead(&tier(small(&bucket)), id(0), 0).await;
     Log::regular(2, 1).upload(&leader).await;
-    leader.merge(merge_limits(2), 0, 0).await.unwrap();
+    leader.merger().merge(merge_limits(2), 0, 0).await.unwrap();
     leader.expire(0, expire_below(0)).await.unwrap();
     // The merged object is the only copy, but neither manifest 2 nor an empty chain references it.
     for (lost, succeeds) in [([3, 4], false), ([1, 2], true)] {
@@ -82,7 +86,7 @@ async fn sweep_deletes_nothing_after_manifests_were_lost() {
             .unwrap();
         let before = all_keys(&bucket).await;
         let next = lead(&tier(small(&bucket)), id(0), 1).await;
-        assert_eq!(next.sweep(1, 0).await.is_ok(), succeeds);
+        assert_eq!(next.sweeper().sweep(1, 0).await.is_ok(), succeeds);
         assert_eq!(all_keys(&bucket).await, before);
     }
 }
@@ -99,11 +103,11 @@ async fn sweep_with_an_old_listing_spares_the_objects_that_were_committed_since(
     // The listing sees the second object before its commit.
     store.plan(On::Put, "manifest", [Some(Fault::Denied)]);
     upload(1).await.unwrap_err();
-    let listing = leader.list_for_sweep().await.unwrap();
+    let listing = leader.sweeper().list_for_sweep().await.unwrap();
     for at in 1..6 {
         upload(at).await.unwrap();
     }
-    leader.finish_sweep(listing, 0, 0).await.unwrap();
+    leader.sweeper().finish_sweep(listing, 0, 0).await.unwrap();
     let view = leader.view();
     let pending = view.manifest().pending_deletes.iter();
     let pending: Vec<_> = pending.map(|it| keys().absolute(&it.relative)).collect();

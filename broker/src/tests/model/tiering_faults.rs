@@ -133,8 +133,12 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     let other = tier.open_partition(id, leadership.clone()).await.unwrap();
     let take_over = async |epoch| {
         leadership.begin(epoch);
-        other.refresh().await.unwrap();
-        other.take_over(epoch, world.now_ms()).await.unwrap();
+        other.chain().refresh().await.unwrap();
+        other
+            .chain()
+            .take_over(epoch, world.now_ms())
+            .await
+            .unwrap();
     };
     let fenced_by = async || {
         partition.log.roll(world.now_ms()).unwrap();

@@ -116,6 +116,7 @@ async fn failed_expiry_does_not_block_uploads() {
         write(&world, TIERED, 1).await;
         let range = partition.log.range_from(at, at + 1).unwrap().unwrap();
         remote
+            .uploader()
             .upload(Arc::new(range), at + 1, epoch, world.now_ms())
             .await
             .unwrap();
@@ -211,7 +212,7 @@ async fn topic_metrics_are_removed_with_the_last_partition() {
     let first = open(0).await;
     let second = open(1).await;
     assert!(has_topic());
-    first.delete_all(0, 0).await.unwrap();
+    first.deleter().delete_all(0, 0).await.unwrap();
     drop(first);
     assert!(has_topic());
     drop(second);
@@ -228,8 +229,9 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     let leader = partition.chain().get().unwrap();
     let follower = Chain::new(world.broker().replicas.tier().cloned(), leader.id().clone());
     follower.open().await.unwrap();
-    let read =
-        |offset| follower.read(move |remote| async move { remote.read(offset, 1, true).await });
+    let read = |offset| {
+        follower.read(move |remote| async move { remote.reader().read(offset, 1, true).await })
+    };
     write(&world, TIERED, 1).await;
     tier_all(&world, TIERED).await;
     assert_eq!(read(1).await.unwrap().end_offset, 2);
@@ -243,6 +245,7 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     // The second call deletes the object.
     for _ in 0..2 {
         leader
+            .retention()
             .expire(request, partition.leader_epoch(), world.now_ms())
             .await
             .unwrap();

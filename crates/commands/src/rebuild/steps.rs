@@ -80,7 +80,11 @@ pub(super) async fn split_segments(
         let mut at = segment.base_offset.max(view.log_start_offset());
         let mut pieces = Vec::new();
         while at < end {
-            let read = chain.remote.read_range(at..end, SPLIT_BYTES, true).await?;
+            let read = chain
+                .remote
+                .reader()
+                .read_range(at..end, SPLIT_BYTES, true)
+                .await?;
             let object = ObjectId {
                 cut: 0,
                 random: strandline_env::random(),
@@ -193,12 +197,17 @@ async fn take_chain(
         let copies_all = partition.is_compacted || original.view().manifest().cleaned_end() > 0;
         let end = partition.chain_end.unwrap_or(Offset::MAX);
         own.remote
-            .borrow(original, (copies_all, end), epoch, now_ms)
+            .shallow_copy_from(original, copies_all, end, epoch, now_ms)
             .await?;
         chain = own;
     } else {
         chain.leadership.begin(partition.epoch);
-        match chain.remote.take_over(partition.epoch, now_ms).await {
+        match chain
+            .remote
+            .chain()
+            .take_over(partition.epoch, now_ms)
+            .await
+        {
             // A tombstone already stops all writers.
             Err(TieringError::Deleted) => {}
             taken => taken?,
@@ -215,6 +224,7 @@ async fn take_chain(
     {
         chain
             .remote
+            .uploader()
             .record_gap(gap, Vec::new(), partition.epoch, now_ms)
             .await?;
     }

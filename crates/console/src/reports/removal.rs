@@ -37,6 +37,7 @@ pub(crate) async fn predict(partition: &Partition, limits: Limits, now_ms: i64) 
             without_grace: false,
         };
         start = remote
+            .retention()
             .start_after_expiry(&request, now_ms)
             .await
             .map_err(unavailable)?;

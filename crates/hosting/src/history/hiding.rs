@@ -165,6 +165,7 @@ impl Search {
     fn may_hide_more(&self) -> bool {
         let known = self
             .remote
+            .retention()
             .known_start_after_expiry(&self.request, self.now_ms);
         known.is_none_or(|it| it.min(self.range.end) > self.range.start)
     }
@@ -179,7 +180,11 @@ async fn expired(partition: Arc<Partition>) -> Option<Result<Found, TieringError
         range,
         now_ms,
     } = Search::of(&partition)?;
-    let offset = match remote.start_after_expiry(&request, now_ms).await {
+    let offset = match remote
+        .retention()
+        .start_after_expiry(&request, now_ms)
+        .await
+    {
         Ok(offset) => offset.min(range.end),
         Err(error) => return Some(Err(error)),
     };

@@ -119,7 +119,7 @@ impl Chain {
         let clock = clock.clone();
         detached("refresh a chain", async move {
             let _opening = opening;
-            remote.refresh().await?;
+            remote.chain().refresh().await?;
             chain
                 .loaded_ms
                 .store(clock.monotonic_ms(), Ordering::Release);
@@ -137,7 +137,7 @@ impl Chain {
         }
         detached("refresh a chain", async move {
             let _opening = opening;
-            remote.refresh().await
+            remote.chain().refresh().await
         })
         .await
     }
@@ -156,7 +156,7 @@ impl Chain {
     /// Lists the partition's objects for a sweep, and keeps the result.
     pub(crate) async fn list_for_sweep(&self) {
         if let Some(remote) = self.get() {
-            let listing = remote.list_for_sweep().await;
+            let listing = remote.sweeper().list_for_sweep().await;
             *self.0.listing.lock() = Some(listing);
         }
     }
@@ -204,7 +204,10 @@ impl Chain {
             }
             opened => opened,
         }?;
-        remote.delete_all(leader_epoch, clock.now_ms()).await
+        remote
+            .deleter()
+            .delete_all(leader_epoch, clock.now_ms())
+            .await
     }
 }
 
@@ -240,7 +243,10 @@ impl ChainHandle for Chain {
     fn tiered_end(&self) -> Option<Offset> {
         let remote = self.get()?;
         let end = remote.view().end_offset();
-        Some(end.filter(|_| !remote.was_taken_over()).unwrap_or(0))
+        Some(
+            end.filter(|_| !remote.chain().was_taken_over())
+                .unwrap_or(0),
+        )
     }
 }
 

@@ -145,7 +145,7 @@ async fn aborted_in_bucket(
                 end_offset,
             });
         }
-        let (listed, _) = remote.aborted_transactions(from, to).await?;
+        let (listed, _) = remote.reader().aborted_transactions(from, to).await?;
         Ok((listed, view.manifest().cleaned_end()))
     });
     let (listed, cleaned_end) = listed.await.map_err(|e| remote_error(partition, &e))?;

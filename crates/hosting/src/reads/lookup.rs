@@ -133,6 +133,7 @@ async fn at_time(
             .await
             .map_err(|e| remote_error(partition, &e))?;
         let found = remote
+            .reader()
             .offset_for_timestamp(timestamp, visible.log_start_offset)
             .await
             .map_err(|e| remote_error(partition, &e))?;
@@ -179,7 +180,10 @@ async fn max_timestamp(
             .open()
             .await
             .map_err(|e| remote_error(partition, &e))?;
-        let found = remote.max_timestamp(visible.log_start_offset).await;
+        let found = remote
+            .reader()
+            .max_timestamp(visible.log_start_offset)
+            .await;
         found.map_err(|e| remote_error(partition, &e))?
     } else {
         None

@@ -258,6 +258,7 @@ impl<'p> Reader<'p> {
         let chain = self.partition.chain();
         let read = chain.read(|remote| async move {
             remote
+                .reader()
                 .prepare_read(offset..end, max_bytes, min_one, cutoff)
                 .await
         });
@@ -333,6 +334,7 @@ fn unaccounted(partition: &Partition, error: &TieringError) -> Option<TieringErr
         .chain()
         .get()
         .filter(|_| (from..to).contains(&offset))?
+        .chain()
         .manifests_key();
     Some(TieringError::Unaccounted { key, from, to })
 }

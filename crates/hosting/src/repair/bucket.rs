@@ -34,19 +34,19 @@ impl ObjectRepair<'_> {
     ) -> Result<bool, TieringError> {
         let partition = self.partition;
         let remote = self.remote;
-        let Some(object) = remote.find_object(key).await? else {
+        let Some(object) = remote.scrubber().find_object(key).await? else {
             return Ok(true);
         };
         let starts = self.pin(key).await;
         // Only a changed object is worth another download.
-        let stamp = remote.stamp_of(key).await?;
+        let stamp = remote.scrubber().stamp_of(key).await?;
         if known.confirmed != Some(stamp) {
-            match remote.check(&object, Duration::ZERO).await {
+            match remote.scrubber().check(&object, Duration::ZERO).await {
                 Err(error) if error.damaged_key().is_some() => {}
                 checked => return checked.map(|()| true),
             }
             // Retention or compaction may have removed it in the meantime.
-            if remote.find_object(key).await?.is_none() {
+            if remote.scrubber().find_object(key).await?.is_none() {
                 return Ok(true);
             }
             self.note(key, |it| it.confirmed = Some(stamp));
@@ -135,12 +135,13 @@ impl ObjectRepair<'_> {
         let epoch = self.epoch;
         let ChainObject::Segment(entry) = object else {
             let is_done = remote
+                .repairer()
                 .rewrite(object, epoch, partition.clock.now_ms())
                 .await?;
             return Ok(is_done.then_some("the leader's memory"));
         };
         if let Some(copy) = partition.broker_context.copies.any(partition.identity())
-            && remote.put_back_from(&copy, entry, epoch).await?
+            && remote.repairer().put_back_from(&copy, entry, epoch).await?
         {
             return Ok(Some("the local copy of the chain"));
         }
@@ -167,14 +168,15 @@ impl ObjectRepair<'_> {
             now_ms: damaged.created_ms,
             max_ranges: 1,
         };
-        let offsets = remote.offsets_to_mend(damaged);
+        let offsets = remote.repairer().offsets_to_repair(damaged);
         // The chain must first learn the log's new start.
         if offsets.start < self.live_start(damaged) {
             return Err(TieringError::SegmentsChanged);
         }
         let staged = uploader.stage(offsets).await?;
         remote
-            .mend(damaged, &staged, epoch, partition.clock.now_ms())
+            .repairer()
+            .repair(damaged, &staged, epoch, partition.clock.now_ms())
             .await
     }
 

@@ -277,7 +277,7 @@ impl Search<'_> {
         let in_chain = async {
             let remote = chain.open().await?;
             if partition.term_epoch().is_none() {
-                remote.refresh().await?;
+                remote.chain().refresh().await?;
             }
             in_bucket::of_chain(&remote, flaw).await
         };

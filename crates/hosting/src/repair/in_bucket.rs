@@ -126,7 +126,11 @@ pub(super) async fn of_chain(
         let read = async {
             let entry = view.segment_for_offset(at).await?;
             match entry.is_some_and(|it| !it.is_gap()) {
-                true => remote.read_range(at..end, 1 << 20, true).await.map(Some),
+                true => remote
+                    .reader()
+                    .read_range(at..end, 1 << 20, true)
+                    .await
+                    .map(Some),
                 false => Ok(None),
             }
         };

@@ -137,7 +137,7 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
     if let Some(listing) = listing
         && let Some(remote) = chain.get()
     {
-        for object in remote.unlisted(&listing).await? {
+        for object in remote.scrubber().unlisted(&listing).await? {
             suspected_damage.add_object(key, &object, true, partition.clock.monotonic_ms());
         }
     } else if !has_objects {

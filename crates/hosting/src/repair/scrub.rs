@@ -169,7 +169,7 @@ impl Work for Scrub {
             let Some(remote) = partition.chain().get().filter(|_| is_on) else {
                 return Outcome::SKIPPED;
             };
-            let background = remote.background().clone();
+            let background = remote.compactor().background().clone();
             let of = Arc::clone(&partition);
             let work = async move { check_next(&of, &remote, &state).await };
             match background.run("scrub an object", work).await {
@@ -213,24 +213,28 @@ async fn check_next(
             .iter()
             .cloned()
             .map(ChainObject::List);
-        if !state.lock().allowance.spend(remote.price_of_lists()) {
+        if !state
+            .lock()
+            .allowance
+            .spend(remote.scrubber().price_of_lists())
+        {
             return Ok(true);
         }
         // The leader's memory may be the only intact copy of these.
         for object in lists.chain([ChainObject::Manifest(0..at)]) {
             check(partition, remote, &object).await?;
         }
-        remote.check_producers().await?;
+        remote.producers().check().await?;
         change(&Pass::finish);
         return Ok(false);
     };
     let next = entry.next_offset();
     let bytes = entry.object_bytes;
-    if let Some(price) = remote.price_of_check(&entry) {
+    if let Some(price) = remote.scrubber().price_of_check(&entry) {
         if !state.lock().allowance.spend(price) {
             return Ok(true);
         }
-        if remote.is_free_to_read(&entry).await? {
+        if remote.scrubber().is_free_to_read(&entry).await? {
             check(partition, remote, &ChainObject::Segment(entry)).await?;
             partition
                 .broker_context
@@ -252,7 +256,7 @@ async fn check(
     remote: &RemotePartition,
     object: &ChainObject,
 ) -> Result<(), TieringError> {
-    match remote.check(object, PAUSE).await {
+    match remote.scrubber().check(object, PAUSE).await {
         Err(error) if error.damaged_key().is_some() => report::suspect_object(partition, &error),
         checked => checked?,
     }

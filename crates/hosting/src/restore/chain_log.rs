@@ -58,7 +58,7 @@ pub(crate) async fn take_over(
         };
     }
     remote.set_write_epoch(Some(ours));
-    let taken = chain.take_over(ours, now_ms).await;
+    let taken = chain.chain().take_over(ours, now_ms).await;
     remote.set_write_epoch(None);
     match taken {
         Err(TieringError::Fenced { by_epoch, .. }) => Err(RestoreError::OlderMetadata {
@@ -87,10 +87,10 @@ pub async fn start_after_chain(
         if next_offset == 0 {
             return Ok(None);
         }
-        let state = remote.producers_at(next_offset).await;
+        let state = remote.producers().snapshot_at(next_offset).await;
         if matches!(&state, Err(error) | Ok(Some((_, Some(error)))) if error.is_gone()) {
             // The leader may have merged or deleted the object since the manifest was read.
-            remote.refresh().await?;
+            remote.chain().refresh().await?;
             if remote.view().manifest().number != view.manifest().number {
                 continue;
             }

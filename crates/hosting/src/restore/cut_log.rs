@@ -225,6 +225,7 @@ impl CutLoad<'_> {
             let remote = chain.open().await?;
             chain.set_write_epoch(Some(epoch));
             let recorded = remote
+                .uploader()
                 .record_gap(gap, Vec::new(), epoch, self.host.clock.now_ms())
                 .await;
             chain.set_write_epoch(None);

@@ -58,7 +58,10 @@ async fn search_chain(
         let mut at = from;
         let mut markers = Vec::new();
         while at < end {
-            let read = remote.read_range(at..end, READ_BYTES, true).await?;
+            let read = remote
+                .reader()
+                .read_range(at..end, READ_BYTES, true)
+                .await?;
             budget = budget.saturating_sub(read.size_in_bytes);
             let bytes = read.parts.concat();
             let mut rest = bytes.as_slice();

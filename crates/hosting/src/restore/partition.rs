@@ -214,7 +214,7 @@ async fn check_manifests(
     };
     if check().is_err() {
         // An operator may have restored the manifests since the last attempt.
-        chain.refresh().await?;
+        chain.chain().refresh().await?;
     }
     check()
 }

@@ -109,7 +109,7 @@ impl Worker {
         let topic = self
             .exchange
             .lock()
-            .table(&self.shared.lake, remote.table_keys());
+            .table(&self.shared.lake, remote.table().keys());
         topic.schedule_checks(
             self.shared
                 .host
@@ -167,7 +167,7 @@ impl Worker {
             .table
             .step(&topic, &remote, &log, &step_input, clock.now_ms())
             .await;
-        let state = remote.table()?.map(Arc::new);
+        let state = remote.table().state()?.map(Arc::new);
         self.register(&remote, &topic, state.clone());
         let state = state.unwrap_or_default();
         partition.with_progress(|it| it.has_table_files = state.has_files());
@@ -259,7 +259,7 @@ impl Worker {
                 status.undecodable_files = self.table.undecodable_files();
                 let lost = state.files.iter().filter(|it| it.is_lost);
                 status.lost = lost
-                    .map(|it| (remote.table_keys().data(index, it), it.clone()))
+                    .map(|it| (remote.table().keys().data(index, it), it.clone()))
                     .collect();
                 exchange
                     .repairs
@@ -307,7 +307,7 @@ impl Worker {
             metadata: shared.metadata.clone(),
             lake: shared.lake.clone(),
             topic: Arc::clone(topic),
-            keys: remote.table_keys(),
+            keys: remote.table().keys(),
             exchange: Arc::clone(&self.exchange),
         };
         let shutdown = shared.shutdown.clone();

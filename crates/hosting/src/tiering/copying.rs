@@ -327,7 +327,7 @@ async fn renew(host: &Host, partition: &Partition, wanted: Wanted) -> Result<(),
     if with_objects {
         let remote = partition.chain().open().await?;
         if ChainFacts::of(remote.view().manifest()) != facts && partition.term_epoch().is_none() {
-            remote.refresh().await?;
+            remote.chain().refresh().await?;
         }
         keep(Arc::new(remote.copy_to(&folder, at_ms).await?));
     }

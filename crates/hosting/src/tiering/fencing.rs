@@ -17,7 +17,10 @@ use crate::partition::Partition;
 pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: LeaderEpoch) {
     let id = &partition.id;
     let epoch = partition.leader_epoch();
-    let has_written = partition.chain().get().is_some_and(|r| r.has_written());
+    let has_written = partition
+        .chain()
+        .get()
+        .is_some_and(|r| r.chain().has_written());
     // First rule out that the topic was deleted, or that another broker of this cluster has become leader.
     let is_newest = host.owns_bucket().await && host.controller.has_newest_metadata().await;
     if !is_newest || partition.term_epoch() != Some(epoch) {
@@ -31,7 +34,7 @@ pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: Leader
         );
         partition.with_progress(epoch, |progress| progress.is_contested = true);
         if let Some(remote) = partition.chain().get()
-            && let Err(error) = remote.report_contested().await
+            && let Err(error) = remote.chain().report_contested().await
         {
             tracing::warn!(partition = %id, %error, "cannot record the conflict in the bucket");
         }

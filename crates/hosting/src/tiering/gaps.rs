@@ -24,16 +24,16 @@ pub(crate) async fn find(
         return Ok(None);
     }
     // An upload may have succeeded just before the outage.
-    remote.commit_written(epoch, now_ms).await?;
-    remote.refresh_for_gap().await?;
+    remote.uploader().commit_written(epoch, now_ms).await?;
+    remote.chain().refresh_for_gap().await?;
     log.log_start = partition.log.stored_start_offset();
     let Some(gap) = plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)) else {
         return Ok(None);
     };
     let dropped_end = partition.replica().dropped_end;
     let is_expected = plan::is_gap_expected(&gap, outage::has_drop_policy(partition), dropped_end);
-    if !is_expected && remote.has_history_below(gap.end).await? {
-        let key = remote.manifests_key();
+    if !is_expected && remote.sweeper().has_history_below(gap.end).await? {
+        let key = remote.chain().manifests_key();
         let from = gap.start;
         let to = gap.end;
         partition.with_progress(epoch, |progress| progress.unaccounted_end = to);
@@ -127,6 +127,7 @@ pub(super) async fn record(
         .between(offsets.start, offsets.end);
     let starts = epochs.entries().to_vec();
     remote
+        .uploader()
         .record_gap(offsets, starts, epoch, partition.clock.now_ms())
         .await
 }

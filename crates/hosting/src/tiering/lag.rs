@@ -68,7 +68,10 @@ pub fn tiered_bytes(partition: &Partition) -> Option<u64> {
 
 /// Returns the size of the partition's table files, if its chain is open.
 pub fn table_bytes(partition: &Partition) -> u64 {
-    let table = partition.chain().get().and_then(|it| it.table().ok()?);
+    let table = partition
+        .chain()
+        .get()
+        .and_then(|it| it.table().state().ok()?);
     table.map_or(0, |it| it.size_in_bytes())
 }
 

@@ -138,8 +138,8 @@ pub(super) fn chain_state(remote: &RemotePartition, now_ms: i64) -> ChainState {
         end: view.end_offset(),
         oldest_timestamp: view.oldest_timestamp(),
         has_pending_deletes,
-        has_due_deletes: has_pending_deletes && remote.has_due_deletes(now_ms),
-        was_taken_over: remote.was_taken_over(),
+        has_due_deletes: has_pending_deletes && remote.retention().has_due_deletes(now_ms),
+        was_taken_over: remote.chain().was_taken_over(),
         ..ChainState::default()
     }
 }

@@ -123,7 +123,9 @@ impl<'a> TierTurn<'a> {
             Step::Locate(offset) => self.locate(offset).await,
             Step::AdoptLogStart(start) => self.save_log_start(start).await,
             Step::FindMissing => gaps::find(partition, remote, epoch).await.map(drop),
-            Step::TakeOver => self.after_expiry(remote, remote.take_over(epoch, now_ms).await),
+            Step::TakeOver => {
+                self.after_expiry(remote, remote.chain().take_over(epoch, now_ms).await)
+            }
             Step::Expire(limits) => {
                 let expired = self.expire(remote, limits, now_ms).await;
                 self.after_expiry(remote, expired)
@@ -168,7 +170,7 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn purge(&self, remote: &RemotePartition, now_ms: i64) -> Done {
-        match remote.clear(self.epoch, now_ms).await {
+        match remote.deleter().clear(self.epoch, now_ms).await {
             Ok(()) | Err(TieringError::Deleted) => {}
             Err(error) => return Err(error),
         }
@@ -223,6 +225,7 @@ impl<'a> TierTurn<'a> {
         let reason = self.why_start_moved();
         let expiry_ms = confirmed_ms.unwrap_or(now_ms);
         let expired = remote
+            .retention()
             .expire_for(reason, request, self.epoch, expiry_ms)
             .await?;
         let segments = expired.segments;
@@ -238,7 +241,7 @@ impl<'a> TierTurn<'a> {
     async fn delete_expired(&self, remote: &RemotePartition, now_ms: i64) -> Done {
         let second = &self.partition.broker_context.second_clock;
         let by_ms = second.likely_ms(snapshot::now(&self.partition.clock));
-        remote.delete_expired(self.epoch, by_ms).await?;
+        remote.retention().delete_expired(self.epoch, by_ms).await?;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
         self.record(|it| {
             it.deleted_by_ms = by_ms;
@@ -288,7 +291,7 @@ impl<'a> TierTurn<'a> {
             bytes: u64::try_from(config.segment_bytes).unwrap_or(0),
             span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
         };
-        let merged = remote.merge(limits, self.epoch, now_ms).await;
+        let merged = remote.merger().merge(limits, self.epoch, now_ms).await;
         self.step_failures
             .tolerate("merging small segments", merged)
     }
@@ -296,7 +299,12 @@ impl<'a> TierTurn<'a> {
     async fn sweep(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
         self.record(|it| it.sweep_stage = SweepStage::Idle);
         let swept = match self.chain.take_listing() {
-            Some(Ok(listing)) => remote.finish_sweep(listing, self.epoch, now_ms).await,
+            Some(Ok(listing)) => {
+                remote
+                    .sweeper()
+                    .finish_sweep(listing, self.epoch, now_ms)
+                    .await
+            }
             Some(Err(error)) => Err(error),
             // The sweep stays due.
             None => return Ok(()),
@@ -315,6 +323,7 @@ impl<'a> TierTurn<'a> {
             return Ok(());
         }
         let has_more = remote
+            .storage_classes()
             .move_to_class(class, after_ms, self.epoch, now_ms)
             .await;
         if !matches!(has_more, Ok(true)) {
@@ -326,7 +335,7 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn delete_local(&self, remote: &RemotePartition, end: Offset, now_ms: i64) -> Done {
-        remote.preload_lists();
+        remote.chain().preload_lists();
         // The earlier steps may have loaded another writer's manifests.
         lineage::check(self.partition, remote, self.epoch)?;
         let partition = Arc::clone(self.partition);

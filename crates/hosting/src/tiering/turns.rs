@@ -150,7 +150,11 @@ fn large_upload(partition: &Partition) -> Option<(u64, i64)> {
 async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (Outcome, u64) {
     let epoch = partition.leader_epoch();
     let chain = partition.chain();
-    let uploaded = || chain.get().map_or(0, |remote| remote.uploaded_bytes());
+    let uploaded = || {
+        chain
+            .get()
+            .map_or(0, |remote| remote.uploader().uploaded_bytes())
+    };
     let before = uploaded();
     let mut turn = TierTurn::new(partition, epoch, chain.clone(), &host.io);
     (turn.turn.is_over_rate, turn.ranges) = (ranges == 0, ranges);
@@ -186,7 +190,8 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
 }
 
 fn update_table(partition: &Arc<Partition>, remote: &RemotePartition, epoch: LeaderEpoch) {
-    let has_files = remote.has_table() && matches!(remote.table(), Ok(Some(it)) if it.has_files());
+    let has_files =
+        remote.table().exists() && matches!(remote.table().state(), Ok(Some(it)) if it.has_files());
     partition.with_progress(epoch, |it| it.has_table_files = has_files);
     if LedPartition::of(partition).is_some_and(|it| it.has_table()) {
         partition.ask_for(Kind::Table);

@@ -61,11 +61,11 @@ impl Uploader<'_> {
         };
         let ends_segment = range.ends_segment;
         let ranges = self.with_backlog(range.clone(), plan.limit).await;
-        match self.upload(&ranges, plan.limit, expiry).await {
+        match self.upload(&range, &ranges[1..], plan.limit, expiry).await {
             // An earlier upload of this range may have succeeded although it returned an error. If
             // the reloaded manifest has not advanced, the overlap is a permanent error.
             Err(overlap @ TieringError::Overlap { .. }) => {
-                self.remote.refresh().await?;
+                self.remote.chain().refresh().await?;
                 if self.remote.view().end_offset() <= end {
                     return Err(overlap);
                 }
@@ -85,6 +85,7 @@ impl Uploader<'_> {
             .await?;
         if !staged.is_empty() {
             self.remote
+                .replacer()
                 .replace_all(&staged, self.epoch, partition.clock.now_ms())
                 .await?;
             partition.with_progress(self.epoch, |it| it.uploaded(false));
@@ -100,7 +101,7 @@ impl Uploader<'_> {
             if is_damage(&error) {
                 report::suspect_offsets(self.partition, offsets);
             }
-            self.remote.discard(&staged).await;
+            self.remote.replacer().discard(&staged).await;
             return Err(error);
         }
         Ok(staged)
@@ -121,6 +122,7 @@ impl Uploader<'_> {
             from = range.next_offset;
             staged.push(
                 self.remote
+                    .replacer()
                     .stage(self.source(range), self.epoch, self.now_ms)
                     .await?,
             );
@@ -190,19 +192,25 @@ impl Uploader<'_> {
 
     async fn upload(
         &self,
-        ranges: &[LogRange],
+        first: &LogRange,
+        following: &[LogRange],
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
     ) -> Result<(), TieringError> {
         // The table takes no step until the upload has ended.
-        let _table = match ranges {
-            [only] => convert_ahead::convert(self.partition, self.remote, only).await,
+        let _table = match following {
+            [] => convert_ahead::convert(self.partition, self.remote, first).await,
             _ => None,
         };
-        let sources: Vec<_> = ranges.iter().map(|it| self.source(it.clone())).collect();
+        let first = self.source(first.clone());
+        let following: Vec<_> = following
+            .iter()
+            .map(|range| self.source(range.clone()))
+            .collect();
         let last = self
             .remote
-            .upload_and_expire(&sources, limit, expiry, self.epoch, self.now_ms)
+            .uploader()
+            .upload_and_expire(first, &following, limit, expiry, self.epoch, self.now_ms)
             .await?
             .entry;
         let base_offset = last.base_offset;
@@ -258,7 +266,7 @@ impl Uploader<'_> {
         if from > base
             && let Some(intact) = self.range(base, from).await?
         {
-            self.upload(&[intact], from, None).await?;
+            self.upload(&intact, &[], from, None).await?;
         }
         let lost = to - from;
         tracing::error!(

@@ -58,7 +58,11 @@ impl Chains {
             partition,
         };
         let remote = self.tier.peek(id).await?;
-        let Some(state) = remote.table()?.filter(|_| remote.table_keys() == *keys) else {
+        let Some(state) = remote
+            .table()
+            .state()?
+            .filter(|_| remote.table().keys() == *keys)
+        else {
             return Ok(None);
         };
         for file in &state.files {

@@ -200,7 +200,7 @@ impl Filtered {
     ) -> Result<Option<Self>, LakeError> {
         turn.reserve().await;
         let old = file.clone();
-        let content = turn.remote.read_table_file(file).await?;
+        let content = turn.remote.table().read_file(file).await?;
         let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
         let retain = move || filter::retain(&old, content, keeps);
         let kept = turn.topic.lake.compute(retain).await??;
@@ -241,7 +241,7 @@ async fn list_spanning(
         listed => return listed,
     };
     // The log reports damage and an outage of the store alike.
-    match turn.remote.aborted_transactions(end, end).await {
+    match turn.remote.reader().aborted_transactions(end, end).await {
         Err(cause) if cause.damaged_key().is_some() => {
             report_unchecked(turn, &cause);
             Ok(Vec::new())

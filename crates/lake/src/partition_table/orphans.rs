@@ -33,7 +33,8 @@ pub(super) async fn pass_listed_version(turn: &Turn<'_>) -> Result<bool, LakeErr
         .iter_mut()
         .for_each(|it| it.version = next.version);
     turn.remote
-        .commit_table_after(previous, &next, turn.input.epoch, turn.now_ms)
+        .table()
+        .commit_after(previous, &next, turn.input.epoch, turn.now_ms)
         .await?;
     Ok(true)
 }
@@ -168,7 +169,7 @@ async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64
     let mut rows = 0;
     for file in others {
         let ours = content.clone();
-        let theirs = turn.remote.read_table_file(file).await?;
+        let theirs = turn.remote.table().read_file(file).await?;
         // The other file has passed its checksum, so the orphan is damaged.
         let Ok((found, all)) = lake.compute(move || repeats(ours, theirs)).await? else {
             return Ok(None);

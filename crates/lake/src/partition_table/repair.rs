@@ -198,7 +198,7 @@ impl<'a> Repair<'a> {
             Fault::OtherColumns => Some(
                 turn.merge(
                     std::slice::from_ref(file),
-                    vec![turn.remote.read_table_file(file).await?],
+                    vec![turn.remote.table().read_file(file).await?],
                 )
                 .await?,
             ),
@@ -321,7 +321,7 @@ async fn changes_values(
     if registered.is_empty() && offsets.is_empty() {
         return Ok(false);
     }
-    let content = match turn.remote.read_table_file(old).await {
+    let content = match turn.remote.table().read_file(old).await {
         Err(error) if error.is_gone() || error.is_corruption() => read_copy(turn, old).await?,
         content => Some(content?),
     };

@@ -90,7 +90,8 @@ impl<'a> Turn<'a> {
         }
         let puts = Vec::from_iter(files.into_iter().map(|(file, content)| {
             self.remote
-                .stage_table_file(file, content, self.input.epoch)
+                .table()
+                .stage_file(file, content, self.input.epoch)
         }));
         let staged: Vec<TableFile> = stream::iter(puts)
             .buffer_unordered(PARALLEL_PUTS)
@@ -169,7 +170,7 @@ impl<'a> Turn<'a> {
 
     pub(super) async fn commit(&self, next: &TableState) -> Result<(), LakeError> {
         let epoch = self.input.epoch;
-        Ok(self.remote.commit_table(next, epoch, self.now_ms).await?)
+        Ok(self.remote.table().commit(next, epoch, self.now_ms).await?)
     }
 
     /// Returns the start of the last segments of `offsets` that one step can convert.

@@ -45,7 +45,7 @@ fn advance(states: &mut States, partition: i32) {
 }
 
 fn assert_files(world: &World, leader: &Leader, states: &States) {
-    let keys = &leader.remote.table_keys();
+    let keys = &leader.remote.table().keys();
     let mut expected = Vec::from_iter(
         states
             .iter()

@@ -155,7 +155,7 @@ impl World {
             .partition
             .step(&table.topic, remote, self, &input, self.now_ms())
             .await;
-        if let Some(state) = remote.table()?.filter(|state| !state.is_publishing) {
+        if let Some(state) = remote.table().state()?.filter(|state| !state.is_publishing) {
             exchange.lock().published = Some(Arc::new(state));
         }
         Ok(progress?.is_idle)
@@ -247,11 +247,12 @@ impl Leader {
                 );
                 let _ = tokio::time::timeout(Duration::from_secs(1), ahead).await;
             }
-            let upload = self
-                .remote
-                .upload(Arc::new(segment), limit, self.epoch, now_ms);
+            let upload =
+                self.remote
+                    .uploader()
+                    .upload(Arc::new(segment), limit, self.epoch, now_ms);
             if upload.await.is_err() {
-                let _ = self.remote.refresh().await;
+                let _ = self.remote.chain().refresh().await;
             }
         }
     }
@@ -272,7 +273,11 @@ impl Leader {
             without_grace: true,
         };
         let now_ms = self.world.now_ms();
-        let _ = self.remote.expire(request, self.epoch, now_ms).await;
+        let _ = self
+            .remote
+            .retention()
+            .expire(request, self.epoch, now_ms)
+            .await;
     }
 
     pub(crate) async fn merge_segments(&self) {
@@ -282,8 +287,8 @@ impl Leader {
             span_ms: i64::MAX,
         };
         let now_ms = self.world.now_ms();
-        let _ = self.remote.merge(limits, self.epoch, now_ms).await;
-        let _ = self.remote.sweep(self.epoch, now_ms).await;
+        let _ = self.remote.merger().merge(limits, self.epoch, now_ms).await;
+        let _ = self.remote.sweeper().sweep(self.epoch, now_ms).await;
     }
 
     /// Completes the table, including a sweep. No step may fail.
@@ -313,7 +318,11 @@ impl Leader {
         let now_ms = self.world.now_ms();
         let iceberg = self.world.iceberg_table(&self.world.table());
         iceberg.unregister().await.unwrap();
-        self.remote.delete_all(self.epoch, now_ms).await.unwrap();
+        self.remote
+            .deleter()
+            .delete_all(self.epoch, now_ms)
+            .await
+            .unwrap();
     }
 }
 

@@ -97,7 +97,7 @@ async fn aborted_rows_of_a_missing_file_do_not_count_as_lost() {
         world.store.tamper(&key, None);
     }
     leader.finish().await;
-    let files = leader.remote.table().unwrap().unwrap().files;
+    let files = leader.remote.table().state().unwrap().unwrap().files;
     assert!(files.iter().all(|it| !it.is_lost));
     assert_eq!(world.store.rows(), world.log.lock().committed(true));
 }
@@ -170,9 +170,9 @@ async fn lost_file_returns_without_its_aborted_rows() {
     leader.finish().await;
     leader.lose_disks();
     world.catalog.table.lock().is_tampered = true;
-    let mut next = leader.remote.table().unwrap().unwrap().successor();
+    let mut next = leader.remote.table().state().unwrap().unwrap().successor();
     next.files.iter_mut().for_each(|it| it.is_lost = true);
-    leader.remote.commit_table(&next, 1, 0).await.unwrap();
+    leader.remote.table().commit(&next, 1, 0).await.unwrap();
     leader.finish().await;
     let committed = world.log.lock().committed(true);
     assert_eq!(world.store.rows(), committed);

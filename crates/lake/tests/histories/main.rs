@@ -167,7 +167,7 @@ async fn check(world: &World, last: &Leader) -> usize {
         }
     }
     assert!(rows.keys().all(|offset| expected.contains_key(offset)));
-    let state = last.remote.table().unwrap().unwrap();
+    let state = last.remote.table().state().unwrap().unwrap();
     if world.settings.lock().retention_ms.is_none() {
         assert!(state.files.iter().all(|file| file.last_offset >= start));
     }
@@ -195,7 +195,7 @@ async fn check(world: &World, last: &Leader) -> usize {
 
 /// Checks that no copy of a small file outlives its snapshots.
 async fn check_copies(world: &World, last: &Leader) {
-    let prefix = format!("{}/iceberg/small", last.remote.table_keys().prefix());
+    let prefix = format!("{}/iceberg/small", last.remote.table().keys().prefix());
     let needed = world.catalog.needed();
     for copy in world.bucket.list(&prefix, None).await.unwrap() {
         assert!(needed.contains(&copy.key), "{} is unused", copy.key);
@@ -204,7 +204,7 @@ async fn check_copies(world: &World, last: &Leader) {
 
 /// Retention and Iceberg's readers rely on the description of a file.
 fn check_file(file: &TableFile, store: &ChaoticStore, last: &Leader) {
-    let key = last.remote.table_keys().data(PARTITION, file);
+    let key = last.remote.table().keys().data(PARTITION, file);
     let rows = decode(store.peek(&key).unwrap());
     let ms = |row: &Row| row["timestamp"].parse::<i64>().unwrap() / 1000;
     let times = || rows.values().map(ms);

@@ -48,15 +48,20 @@ async fn table_that_never_rests_does_not_stall_tiering() {
     let remote = &leader.remote;
     let table = async {
         for _ in 0..100 {
-            let next = remote.table().unwrap().unwrap_or_default().successor();
-            remote.commit_table(&next, 0, 0).await.unwrap();
+            let next = remote
+                .table()
+                .state()
+                .unwrap()
+                .unwrap_or_default()
+                .successor();
+            remote.table().commit(&next, 0, 0).await.unwrap();
         }
     };
     let tiering = async {
         leader.upload().await;
-        remote.sweep(0, 0).await.unwrap();
+        remote.sweeper().sweep(0, 0).await.unwrap();
         leader.delete_records(&mut StdRng::seed_from_u64(0)).await;
-        remote.table().unwrap().unwrap().version
+        remote.table().state().unwrap().unwrap().version
     };
     let ((), table_commits) = tokio::join!(table, tiering);
     assert!(table_commits < 50, "{table_commits}");
@@ -71,7 +76,10 @@ async fn records_that_are_tiered_before_the_first_step_are_not_history() {
     let exchange = Mutex::default();
     let step = world.step(&mut table, &leader.remote, 0, &exchange);
     step.await.unwrap();
-    assert_eq!(leader.remote.table().unwrap().unwrap().history_end, 0);
+    assert_eq!(
+        leader.remote.table().state().unwrap().unwrap().history_end,
+        0
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -79,7 +87,7 @@ async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
     let (world, leader) = start().await;
     leader.upload().await;
     leader.finish().await;
-    let state = Arc::new(leader.remote.table().unwrap().unwrap());
+    let state = Arc::new(leader.remote.table().state().unwrap().unwrap());
     // Partition 0 claims the same files, which do not exist under its names.
     let states = [(0, Arc::clone(&state)), (PARTITION, state)].into();
     let settings = IcebergSettings {
@@ -145,7 +153,7 @@ async fn two_brokers_never_commit_on_the_same_snapshot() {
     let mut conflicts = 0;
     for _ in 0..10 {
         convert(&world, &leader, &mut table, &mut rng).await;
-        let state = Arc::new(leader.remote.table().unwrap().unwrap());
+        let state = Arc::new(leader.remote.table().state().unwrap().unwrap());
         let states = [(PARTITION, state)].into();
         let results = tokio::join!(
             old.update(&states, settings, |_| false, 0),

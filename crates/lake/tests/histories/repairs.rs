@@ -47,7 +47,7 @@ async fn filled() -> (Arc<World>, Leader) {
 }
 
 fn files(leader: &Leader) -> Vec<TableFile> {
-    leader.remote.table().unwrap().unwrap().files
+    leader.remote.table().state().unwrap().unwrap().files
 }
 
 fn assert_rows_from(world: &World, start: i64) {
@@ -98,7 +98,7 @@ async fn rows_that_cannot_return_are_counted_and_a_restored_file_is_taken_back()
     leader.delete_below(150).await;
     let oldest = files(&leader).remove(0);
     let gone = world.store.rows().range(..150).count() as u64;
-    let key = leader.remote.table_keys().data(PARTITION, &oldest);
+    let key = leader.remote.table().keys().data(PARTITION, &oldest);
     let backup = world.store.peek(&key).unwrap();
     world
         .store
@@ -170,7 +170,7 @@ async fn table_that_starts_over_has_each_record_of_the_log_once() {
 async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
     let (world, leader) = filled().await;
     let all = files(&leader);
-    let keys = leader.remote.table_keys();
+    let keys = leader.remote.table().keys();
     let first = &all[0];
     let last = &all[all.len() - 1];
     let orphan = |id, content_of| {
@@ -201,7 +201,7 @@ async fn an_unlisted_merge_waits_for_room_in_the_store_and_then_returns_its_rows
     leader.delete_below(end).await;
     let rows = world.store.rows();
     let parts = files(&leader);
-    let prefix = leader.remote.manifests_key();
+    let prefix = leader.remote.chain().manifests_key();
     let manifests = || world.bucket.list(&prefix, None);
     let earlier = manifests().await.unwrap().pop().unwrap().key;
     let content = world.store.peek(&earlier);

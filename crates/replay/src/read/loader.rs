@@ -88,7 +88,7 @@ impl Loader {
             Some(chain) => {
                 let known = extent(log, Some(&chain.view()));
                 if must_refresh || known.has_hole || known.tail_start < log.tiered_end {
-                    chain.refresh().await?;
+                    chain.chain().refresh().await?;
                 }
             }
             // Without a leadership, the chain rejects all writes.
@@ -111,7 +111,7 @@ impl Loader {
         let Some(chain) = &self.chain else {
             return Ok(Vec::new());
         };
-        Ok(chain.open_transactions_at(offset).await?)
+        Ok(chain.producers().open_transactions_at(offset).await?)
     }
 
     async fn read_outlines(&mut self, wanted: &[Piece]) -> Result<(), ReadError> {

@@ -60,7 +60,7 @@ async fn at_time(
     from: Offset,
 ) -> Result<Option<RecordPosition>, ReadError> {
     if let Some(chain) = &view.chain
-        && let Some(found) = chain.offset_for_timestamp(timestamp, from).await?
+        && let Some(found) = chain.reader().offset_for_timestamp(timestamp, from).await?
     {
         return Ok(Some(position(found)));
     }
@@ -88,7 +88,7 @@ async fn at_time(
 async fn max_timestamp(view: &View, from: Offset) -> Result<Option<RecordPosition>, ReadError> {
     require_whole(view)?;
     let mut best = match &view.chain {
-        Some(chain) => chain.max_timestamp(from).await?.map(position),
+        Some(chain) => chain.reader().max_timestamp(from).await?.map(position),
         None => None,
     };
     let from = from.max(view.extent.tail_start);

@@ -143,6 +143,7 @@ impl View {
         while let Some(chain) = self.chain.as_ref().filter(|_| offset < tiered_end) {
             let manifest = chain.view().manifest().number;
             let Some(read) = chain
+                .reader()
                 .prepare_read(offset..tiered_end, max_bytes, min_one, cutoff)
                 .await?
             else {
@@ -247,6 +248,7 @@ impl Prepared<'_> {
             .collect();
         if let Some((chain, manifest)) = self.view.chain.as_ref().zip(manifest) {
             let (tiered, _) = chain
+                .reader()
                 .aborted_transactions(self.offset, read.end_offset)
                 .await?;
             // Compaction may have removed an aborted transaction that these batches still have.

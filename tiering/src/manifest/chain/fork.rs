@@ -24,7 +24,7 @@ pub(super) type Listing = [(u64, ObjectInfo)];
 
 /// Identifies the last suspects that showed no fork, so that an idle reader reads them only once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Cleared(i64);
+pub(super) struct CheckedManifests(i64);
 
 /// A possible fork below one head.
 pub(super) struct Fork<'a> {
@@ -44,7 +44,7 @@ impl Fork<'_> {
     pub(super) async fn search(
         &self,
         listing: &Listing,
-        cleared: &mut Cleared,
+        cleared: &mut CheckedManifests,
     ) -> Result<Option<Manifest>, TieringError> {
         let Some(((_, head), below)) = listing.split_last().filter(|_| !self.head.deleted) else {
             return Ok(None);
@@ -53,11 +53,15 @@ impl Fork<'_> {
         let written_ms = self.head.created_ms.min(head.last_modified_ms);
         let suspects = Vec::from_iter(below.iter().filter(|it| it.1.last_modified_ms > written_ms));
         let times = suspects.iter().map(|it| it.1.last_modified_ms);
-        let these = Cleared(times.fold(0, i64::wrapping_add));
+        let these = CheckedManifests(times.fold(0, i64::wrapping_add));
         if these == *cleared && !self.lacks_records {
             return Ok(None);
         }
-        let reads = Vec::from_iter(suspects.into_iter().map(|it| self.read_if_later(it)));
+        let reads = Vec::from_iter(
+            suspects
+                .into_iter()
+                .map(|(number, object)| self.read_if_later(*number, object)),
+        );
         let read: Vec<_> = stream::iter(reads)
             .buffered(PARALLEL_READS)
             .try_collect()
@@ -109,11 +113,12 @@ impl Fork<'_> {
     /// Returns a manifest if it has a higher epoch than the head.
     async fn read_if_later(
         &self,
-        (number, object): &(u64, ObjectInfo),
+        number: u64,
+        object: &ObjectInfo,
     ) -> Result<Option<Manifest>, TieringError> {
         let read = || async {
             let bytes = self.bucket.get(&object.key).await?;
-            self.identity.decode(&object.key, &bytes, *number)
+            self.identity.decode(&object.key, &bytes, number)
         };
         match retry_corrupt(read).await {
             Err(TieringError::Bucket(error)) if !error.is_not_found() => Err(error.into()),

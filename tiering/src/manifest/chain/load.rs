@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_bucket::ObjectInfo;
 
-use super::fork::{Cleared, Fork, Listing};
+use super::fork::{CheckedManifests, Fork, Listing};
 use super::splice::was_passed;
 use super::{Chain, Head};
 use crate::error::{TieringError, retry_corrupt};
@@ -89,7 +89,7 @@ impl Chain {
         head: &Manifest,
         known: Option<&Manifest>,
         listing: &Listing,
-        cleared: &mut Cleared,
+        cleared: &mut CheckedManifests,
         lacks_records: bool,
     ) -> Result<Option<Manifest>, TieringError> {
         let epoch = self.leadership.epoch();

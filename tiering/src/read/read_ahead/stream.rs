@@ -9,8 +9,8 @@ use crate::key::PartitionKeys;
 use crate::manifest::ManifestView;
 use crate::read::fetcher::Fetcher;
 use crate::read::fill::Purpose;
-use crate::read::held::HeldChunks;
-use crate::read::memory::{Membership, ReadMemory};
+use crate::read::memory::{ActiveReader, ReadMemory};
+use crate::read::reader_chunks::ReaderChunks;
 use crate::read::segment::SegmentRef;
 
 /// Maximum number of segments in a window. Many small segments would cause too many requests.
@@ -29,8 +29,8 @@ pub(crate) struct Stream {
     pub(super) reads: u32,
     pub(super) window: Window,
     /// `None` while the reader is idle.
-    pub(super) membership: Option<Membership>,
-    pub(crate) held: HeldChunks,
+    pub(super) membership: Option<ActiveReader>,
+    pub(crate) chunks: ReaderChunks,
 }
 
 /// How a read ended.
@@ -63,12 +63,12 @@ impl Stream {
         self.next_offset = read.next_offset;
         self.reads = self.reads.saturating_add(1);
         self.at = is_inside.then_some((segment.entry.uuid, read.position));
-        self.held.release_before(segment, read.position);
+        self.chunks.release_before(segment, read.position);
         if memory.share() < SCARCE_CHUNKS * segment.layout.chunk_bytes || memory.room() == 0 {
-            self.held.trim(segment, read.position);
+            self.chunks.trim(segment, read.position);
         }
-        self.held.keep_borrowed(memory);
-        self.held.release_borrowed();
+        self.chunks.keep_borrowed(memory);
+        self.chunks.release_borrowed();
     }
 
     /// Requests the chunks after the held ones, until the window is full.
@@ -81,13 +81,13 @@ impl Stream {
     ) {
         let max_segments = (SHARED_SEGMENTS / fetcher.memory.readers()).clamp(2, MAX_SEGMENTS);
         let here = || (read.segment.clone(), read.position);
-        let (mut segment, mut position) = self.held.end().unwrap_or_else(here);
-        while self.held.kept_bytes() < window.bytes {
+        let (mut segment, mut position) = self.chunks.end().unwrap_or_else(here);
+        while self.chunks.kept_bytes() < window.bytes {
             let layout = segment.layout;
             let end = fetcher.estimate_position(&segment, read.end_offset);
             if position >= end {
                 let offset = segment.entry.next_offset();
-                if offset >= read.end_offset || self.held.segments() >= max_segments {
+                if offset >= read.end_offset || self.chunks.segments() >= max_segments {
                     return;
                 }
                 // Do not wait for a sealed list. It keeps loading, and a later read continues here.
@@ -98,7 +98,7 @@ impl Stream {
             }
             let start = layout.part_at(position).1;
             let bytes = window.next_request(
-                self.held.kept_bytes(),
+                self.chunks.kept_bytes(),
                 end - start,
                 fetcher.is_small(&segment),
             );
@@ -108,7 +108,7 @@ impl Stream {
             };
             position = layout.range(*last).end;
             if !self
-                .held
+                .chunks
                 .try_request(fetcher, &segment, &parts, Purpose::Prefetch)
             {
                 return;

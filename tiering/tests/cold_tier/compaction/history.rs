@@ -106,6 +106,7 @@ impl World {
         let options = self.options();
         if let Some(end) = self.leader.view().end_offset() {
             self.leader
+                .compactor()
                 .compact(end, &options, &|| true, self.log.epoch, self.now_ms)
                 .await
                 .unwrap();
@@ -129,6 +130,7 @@ impl World {
         let options = self.options();
         let round = self
             .leader
+            .compactor()
             .compact(Offset::MAX, &options, &|| true, self.log.epoch, self.now_ms)
             .await;
         self.failed_rounds += usize::from(round.is_err());
@@ -150,7 +152,9 @@ impl World {
         let now_ms = self.now_ms;
         let options = self.options();
         let deposed = self.elect().await;
-        let stale = deposed.compact(Offset::MAX, &options, &|| true, epoch, now_ms);
+        let stale = deposed
+            .compactor()
+            .compact(Offset::MAX, &options, &|| true, epoch, now_ms);
         let current = async {
             for _ in 0..self.random.below(40) {
                 tokio::task::spawn_blocking(|| ()).await.unwrap();
@@ -163,6 +167,7 @@ impl World {
 
     async fn delete_objects(&self, start: Offset) {
         self.leader
+            .sweeper()
             .sweep(self.log.epoch, self.now_ms)
             .await
             .unwrap();
@@ -218,7 +223,13 @@ impl World {
         );
         if let Some(end) = view.end_offset() {
             assert_eq!(
-                self.leader.state_at(end).await.unwrap().unwrap().0,
+                self.leader
+                    .producers()
+                    .state_at(end)
+                    .await
+                    .unwrap()
+                    .unwrap()
+                    .0,
                 format!("snapshot {end}")
             );
         }

@@ -13,7 +13,8 @@ use crate::support::{Log, faulty};
 
 /// Runs `change` while a verification waits for a GET of `key`, after `skipped` earlier GETs of it.
 async fn assert_no_alarm(
-    (store, bucket): (&FaultyStore, &Arc<Bucket>),
+    store: &FaultyStore,
+    bucket: &Arc<Bucket>,
     key: &str,
     skipped: usize,
     change: impl Future<Output = ()>,
@@ -54,7 +55,7 @@ async fn retention_and_pruning_during_any_read_are_no_problem() {
             assert_eq!(objects(&bucket, 0, "0").await.len(), 5);
             bucket.delete_many(&manifests).await.unwrap();
         };
-        assert_no_alarm((&store, &bucket), &key, skipped, change).await;
+        assert_no_alarm(&store, &bucket, &key, skipped, change).await;
     }
 }
 
@@ -65,7 +66,7 @@ async fn deletion_during_any_read_is_no_problem() {
         let leader = fill(&bucket, 0).await;
         let key = objects(&bucket, 0, "").await.remove(at);
         let change = async { leader.delete_all(100).await.unwrap() };
-        assert_no_alarm((&store, &bucket), &key, 0, change).await;
+        assert_no_alarm(&store, &bucket, &key, 0, change).await;
     }
 }
 
@@ -84,7 +85,7 @@ async fn old_upload_that_is_committed_during_the_run_is_no_orphan() {
     let change = async {
         leader.upload(source, 220, 101).await.unwrap();
     };
-    assert_no_alarm((&store, &bucket), &segments[0], 0, change).await;
+    assert_no_alarm(&store, &bucket, &segments[0], 0, change).await;
 }
 
 #[tokio::test]
@@ -93,7 +94,12 @@ async fn old_objects_are_no_orphans_while_tiering_is_being_disabled() {
     let leader = fill(&bucket, 0).await;
     let cleared_ms = 1 << 60;
     store.plan(On::Put, "manifest", [None, Some(Fault::Denied)]);
-    leader.partition.clear(1, cleared_ms).await.unwrap_err();
+    leader
+        .partition
+        .deleter()
+        .clear(1, cleared_ms)
+        .await
+        .unwrap_err();
     let counts = verify_at(&bucket, cleared_ms).await.findings.counts;
     assert_eq!(counts, [(Recent, 12)].into());
 }

@@ -112,12 +112,15 @@ impl Operation {
                     start_offset,
                 }];
                 let offsets = start_offset..start_offset + 1;
-                leader.record_gap(offsets, epochs, epoch, now_ms).await
+                leader
+                    .uploader()
+                    .record_gap(offsets, epochs, epoch, now_ms)
+                    .await
             }
-            Self::Merge => leader.merge(merge_limits(2), epoch, now_ms).await,
-            Self::Sweep => leader.sweep(epoch, now_ms).await,
+            Self::Merge => leader.merger().merge(merge_limits(2), epoch, now_ms).await,
+            Self::Sweep => leader.sweeper().sweep(epoch, now_ms).await,
             Self::TakeOver => leader.take_over(now_ms).await,
-            Self::Clear => leader.clear(epoch, now_ms).await,
+            Self::Clear => leader.deleter().clear(epoch, now_ms).await,
             Self::Delete => leader.delete_all(now_ms).await,
             Self::Read => read_oldest(leader).await,
         }
@@ -125,12 +128,12 @@ impl Operation {
 }
 
 async fn read_oldest(leader: &Leader) -> Result<(), TieringError> {
-    leader.refresh().await?;
+    leader.chain().refresh().await?;
     let view = leader.view();
     let offset = view.log_start_offset();
     let entry = view.segment_for_offset(offset).await?;
     if let Some(entry) = entry.filter(|entry| !entry.is_gap()) {
-        let read = leader.read(offset, 1, true).await?;
+        let read = leader.reader().read(offset, 1, true).await?;
         assert_eq!(
             read.parts.concat(),
             segment(offset, epoch_at(&entry, offset)).bytes,

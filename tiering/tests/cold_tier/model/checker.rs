@@ -39,7 +39,7 @@ impl Checker {
 
     /// Checks the bucket after one request.
     pub(super) async fn check_bucket(&mut self) {
-        self.observer.refresh().await.unwrap();
+        self.observer.chain().refresh().await.unwrap();
         let view = self.observer.view();
         let before = self.newest();
         let after = view.manifest();
@@ -97,7 +97,7 @@ impl Checker {
         if self.newest().deleted {
             self.observer.delete_all(0).await.unwrap();
         } else {
-            self.observer.sweep(i32::MAX, 0).await.unwrap();
+            self.observer.sweeper().sweep(i32::MAX, 0).await.unwrap();
             self.check_bucket().await;
             self.observer.expire(0, expire_below(0)).await.unwrap();
         }

@@ -44,7 +44,7 @@ fn converted_end(config: &TopicConfig, remote: &RemotePartition) -> Offset {
     if !config.has_compacted_table() {
         return Offset::MAX;
     }
-    let state = remote.table().ok().flatten().unwrap_or_default();
+    let state = remote.table().state().ok().flatten().unwrap_or_default();
     state
         .missing(remote.view().log_start_offset()..Offset::MAX)
         .first()
@@ -100,7 +100,7 @@ impl Round {
             .broker_context
             .second_clock
             .confirmed_ms(snapshot::now(&partition.clock))?;
-        let plan = remote.plan_compaction(policy, confirmed_ms).await.ok()?;
+        let plan = remote.compactor().plan(policy, confirmed_ms).await.ok()?;
         Some(Self {
             partition,
             plan,
@@ -125,7 +125,7 @@ impl Round {
     /// Returns `true` if files keep old values although the table is disabled, or a broker's file sets a deadline for erasure.
     pub(super) fn has_unwanted_table_files(&self) -> bool {
         (!self.config.has_compacted_table() || self.config.max_compaction_lag_ms < i64::MAX)
-            && matches!(self.remote.table(), Ok(Some(state)) if state.has_files())
+            && matches!(self.remote.table().state(), Ok(Some(state)) if state.has_files())
     }
 
     /// Runs the round on threads that yield to the clients' requests.
@@ -136,7 +136,12 @@ impl Round {
         let round = self.clone();
         let host = host.clone();
         let work = async move { round.run(&host).await };
-        let report = self.remote.background().run("compact a chain", work).await;
+        let report = self
+            .remote
+            .compactor()
+            .background()
+            .run("compact a chain", work)
+            .await;
         report.unwrap_or(Err(TieringError::Cancelled))
     }
 
@@ -149,6 +154,7 @@ impl Round {
         let options = self.options(host).await?;
         let end = self.plan.due_end.unwrap_or(0);
         remote
+            .compactor()
             .compact(
                 end,
                 &options,

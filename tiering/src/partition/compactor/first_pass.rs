@@ -48,7 +48,7 @@ async fn read_scope(
     let needed = || {
         segments
             .iter()
-            .filter(|it| it.has_aborted || it.next_offset() == end)
+            .filter(|entry| entry.has_aborted || entry.next_offset() == end)
     };
     round.expect(needed(), 1);
     for entry in needed() {
@@ -66,7 +66,7 @@ async fn read_scope(
     Ok(Scope {
         aborts: Arc::new(aborts),
         decided_end,
-        max_decompressed_bytes: round.terms.options.max_decompressed_bytes,
+        max_decompressed_bytes: round.context.options.max_decompressed_bytes,
     })
 }
 
@@ -81,22 +81,24 @@ async fn scan_in_shares(
         index: 0,
         count,
     };
-    let dir = round.terms.options.scratch_dir.clone();
-    let eighth = round.terms.options.memory_bytes / 8;
+    let dir = round.context.options.scratch_dir.clone();
+    let eighth = round.context.options.memory_bytes / 8;
     let mut dead = blocking(move || DeadRecords::new(&dir, eighth)).await?;
     // All passes must give a record the same number, so retention may not change this choice.
-    let has_object: Vec<_> = segments.iter().map(|it| round.has_object(it)).collect();
+    let has_object: Vec<_> = segments
+        .iter()
+        .map(|entry| round.has_object(entry))
+        .collect();
     loop {
-        let dir = round.terms.options.scratch_dir.clone();
-        let limit = round.terms.options.scratch_bytes;
+        let dir = round.context.options.scratch_dir.clone();
+        let limit = round.context.options.scratch_bytes;
         let newest = blocking(move || NewestRecords::new(&dir, 7 * eighth, limit)).await?;
         let mut scan = Scan::new(scope.clone(), share.clone(), newest, dead);
         round.expect(
             segments
                 .iter()
                 .zip(&has_object)
-                .filter(|it| *it.1)
-                .map(|it| it.0),
+                .filter_map(|(entry, has_object)| has_object.then_some(entry)),
             usize::MAX,
         );
         for (entry, has_object) in segments.iter().zip(&has_object) {
@@ -106,7 +108,7 @@ async fn scan_in_shares(
                     scan = blocking(move || {
                         batches
                             .iter()
-                            .try_for_each(|it| scan.add(it))
+                            .try_for_each(|batch| scan.add(batch))
                             .map(|()| scan)
                     })
                     .await?;

@@ -11,7 +11,7 @@ use crate::segment_object::{AbortedTransaction, EpochStart, SegmentTail};
 use crate::upload::source::SegmentSource;
 
 #[derive(Debug, Default)]
-pub(crate) struct Piece {
+pub(crate) struct NewSegment {
     base_offset: Offset,
     next_offset: Offset,
     bytes: Vec<u8>,
@@ -21,7 +21,7 @@ pub(crate) struct Piece {
     pub(crate) producer_snapshot: Bytes,
 }
 
-impl Piece {
+impl NewSegment {
     pub(crate) fn at(base_offset: Offset) -> Self {
         Self {
             base_offset,
@@ -90,7 +90,7 @@ impl Piece {
     }
 }
 
-impl SegmentSource for Piece {
+impl SegmentSource for NewSegment {
     fn base_offset(&self) -> Offset {
         self.base_offset
     }

@@ -11,15 +11,15 @@ use crate::compaction::options::{CompactionOptions, CompactionReport};
 use crate::compaction::prefetch::Prefetch;
 use crate::error::TieringError;
 use crate::manifest::{ManifestView, SegmentEntry};
-use crate::partition::RemotePartition;
+use crate::partition::chain::PartitionChain;
 
 /// A wait for the rate limit notices within this time that the round must stop.
 const MAX_PAUSE_SECONDS: f64 = 1.0;
 
 /// What stays the same during a round.
 #[derive(Clone, Copy)]
-pub(super) struct Terms<'a> {
-    pub(super) partition: &'a RemotePartition,
+pub(super) struct RoundContext<'a> {
+    pub(super) chain: &'a PartitionChain,
     pub(super) options: &'a CompactionOptions,
     pub(super) epoch: LeaderEpoch,
     pub(super) is_wanted: &'a (dyn Fn() -> bool + Sync),
@@ -27,15 +27,15 @@ pub(super) struct Terms<'a> {
     pub(super) began_ms: i64,
 }
 
-impl Terms<'_> {
+impl RoundContext<'_> {
     pub(super) fn now_ms(&self) -> i64 {
-        let took = self.partition.bucket().clock().since(self.began);
+        let took = self.chain.bucket().clock().since(self.began);
         self.began_ms
             .saturating_add(i64::try_from(took.as_millis()).unwrap_or(i64::MAX))
     }
 
     pub(super) fn check_wanted(&self) -> Result<(), TieringError> {
-        self.partition.chain.check_leader(self.epoch)?;
+        self.chain.check_leader(self.epoch)?;
         (self.is_wanted)()
             .then_some(())
             .ok_or(TieringError::SegmentsChanged)
@@ -43,7 +43,7 @@ impl Terms<'_> {
 }
 
 pub(super) struct Round<'a> {
-    pub(super) terms: Terms<'a>,
+    pub(super) context: RoundContext<'a>,
     /// The chain at the start of the round.
     pub(super) view: ManifestView,
     pub(super) report: CompactionReport,
@@ -51,10 +51,10 @@ pub(super) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn new(terms: Terms<'a>) -> Self {
+    pub(super) fn new(context: RoundContext<'a>) -> Self {
         Self {
-            terms,
-            view: terms.partition.view(),
+            context,
+            view: context.chain.view(),
             report: CompactionReport::default(),
             prefetch: Prefetch::default(),
         }
@@ -66,18 +66,16 @@ impl<'a> Round<'a> {
         segments: impl Iterator<Item = &'e SegmentEntry>,
         requests: usize,
     ) {
-        let Terms {
-            partition, options, ..
-        } = self.terms;
+        let RoundContext { chain, options, .. } = self.context;
         let all = segments
-            .filter(|it| !it.is_gap())
-            .flat_map(|it| Download::requests(&partition.keys, it).take(requests));
-        self.prefetch = Prefetch::new(partition.bucket(), options.prefetch_bytes, all);
+            .filter(|entry| !entry.is_gap())
+            .flat_map(|entry| Download::requests(chain.keys(), entry).take(requests));
+        self.prefetch = Prefetch::new(chain.bucket(), options.prefetch_bytes, all);
     }
 
     /// Returns `false` for a gap, and if retention has removed the segment during the round.
     pub(super) fn has_object(&self, entry: &SegmentEntry) -> bool {
-        let base = self.terms.partition.chain.manifest().base_offset();
+        let base = self.context.chain.manifest().base_offset();
         !entry.is_gap() && base.is_some_and(|base| base <= entry.last_offset)
     }
 
@@ -86,14 +84,8 @@ impl<'a> Round<'a> {
         entry: &SegmentEntry,
     ) -> Result<Download<'a>, TieringError> {
         self.report.read_bytes += entry.object_bytes.saturating_sub(entry.log_bytes);
-        let partition = self.terms.partition;
-        Download::open_with(
-            partition.bucket(),
-            &partition.keys,
-            entry,
-            &mut self.prefetch,
-        )
-        .await
+        let chain = self.context.chain;
+        Download::open_with(chain.bucket(), chain.keys(), entry, &mut self.prefetch).await
     }
 
     /// Waits for the rate limit, and returns the next batches.
@@ -101,12 +93,12 @@ impl<'a> Round<'a> {
         &mut self,
         from: &mut Download<'_>,
     ) -> Result<Option<Vec<Batch>>, TieringError> {
-        let clock = self.terms.partition.bucket().clock();
+        let clock = self.context.chain.bucket().clock();
         let bytes = self.report.read_bytes + self.report.written_bytes;
         loop {
-            self.terms.check_wanted()?;
-            let ahead = bytes as f64 / self.terms.options.max_bytes_per_second.max(1.0)
-                - clock.since(self.terms.began).as_secs_f64();
+            self.context.check_wanted()?;
+            let ahead = bytes as f64 / self.context.options.max_bytes_per_second.max(1.0)
+                - clock.since(self.context.began).as_secs_f64();
             if ahead < 0.01 {
                 break;
             }
@@ -118,7 +110,7 @@ impl<'a> Round<'a> {
         self.report.read_bytes += batches
             .iter()
             .flatten()
-            .map(|it| it.size_in_bytes() as u64)
+            .map(|batch| batch.size_in_bytes() as u64)
             .sum::<u64>();
         Ok(batches)
     }

@@ -10,12 +10,15 @@
 
 use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::{BucketError, ObjectInfo};
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
+use super::uncommitted_offsets::UncommittedOffsets;
 use crate::error::TieringError;
 use crate::key;
 use crate::key::names::SegmentName;
@@ -42,9 +45,30 @@ pub(super) enum Orphans {
     All,
 }
 
-impl RemotePartition {
+/// Finds the objects of a partition that no manifest references, and schedules their deletion.
+#[derive(Debug)]
+pub struct Sweeper {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    /// The objects that compaction is about to commit.
+    compacted: Arc<UncommittedOffsets>,
+}
+
+impl Sweeper {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        locks: Arc<PartitionLocks>,
+        compacted: Arc<UncommittedOffsets>,
+    ) -> Self {
+        Self {
+            chain,
+            locks,
+            compacted,
+        }
+    }
+
     /// Aborts unfinished uploads, and schedules the deletion of unreferenced objects, up to the
-    /// limit of pending deletes. [`RemotePartition::expire`] deletes them after the grace period.
+    /// limit of pending deletes. [`crate::Retention::expire`] deletes them after the grace period.
     ///
     /// A concurrent upload may fail. The sweep deletes nothing if an object of the log is missing.
     pub async fn sweep(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
@@ -54,20 +78,30 @@ impl RemotePartition {
 
     /// Does the slow part of a sweep. It changes and locks nothing, so uploads can continue.
     pub async fn list_for_sweep(&self) -> Result<SweepListing, TieringError> {
-        let mut objects = self.bucket().list(self.keys.prefix(), None).await?;
+        let mut objects = self
+            .chain
+            .bucket()
+            .list(self.chain.keys().prefix(), None)
+            .await?;
         // These may be gone when the sweep finishes, and would then look like orphans.
         let manifest = self.chain.manifest();
         let pending = manifest.pending_deletes.iter();
-        let pending: HashSet<_> = pending.map(|it| self.keys.absolute(&it.relative)).collect();
+        let pending: HashSet<_> = pending
+            .map(|pending| self.chain.keys().absolute(&pending.relative))
+            .collect();
         objects.retain(|object| !pending.contains(&object.key));
-        let unfinished = self.bucket().list_unfinished(self.keys.prefix()).await;
+        let unfinished = self
+            .chain
+            .bucket()
+            .list_unfinished(self.chain.keys().prefix())
+            .await;
         Ok(SweepListing {
             objects,
             has_unfinished: unfinished.map(|uploads| !uploads.is_empty()),
         })
     }
 
-    /// Does the rest of [`RemotePartition::sweep`]. The listing may have any age.
+    /// Does the rest of [`Sweeper::sweep`]. The listing may have any age.
     pub async fn finish_sweep(
         &self,
         listing: SweepListing,
@@ -81,7 +115,7 @@ impl RemotePartition {
             // This lists them again, because some may have been in progress.
             self.abort_unfinished(epoch).await?;
         }
-        self.metrics().sweeps.inc();
+        self.chain.metrics().sweeps.inc();
         Ok(())
     }
 
@@ -92,12 +126,16 @@ impl RemotePartition {
         if manifest.end_offset().is_some() {
             return Ok(true);
         }
-        let listed = self.bucket().list(self.keys.prefix(), None).await?;
+        let listed = self
+            .chain
+            .bucket()
+            .list(self.chain.keys().prefix(), None)
+            .await?;
         let expired = manifest.pending_deletes.iter();
         let expired: HashSet<&str> = expired.map(|object| object.relative.as_str()).collect();
         Ok(listed
             .iter()
-            .filter_map(|object| self.keys.relative(&object.key))
+            .filter_map(|object| self.chain.keys().relative(&object.key))
             .filter(|name| !expired.contains(name))
             .filter_map(SegmentName::parse)
             .any(|segment| segment.base_offset < end))
@@ -111,16 +149,16 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
-        let _table_waits = self.table_commits.read().await;
+        let due_ms = self.chain.delete_due_ms(now_ms);
+        let _table_waits = self.locks.shared_commit().await;
         loop {
-            let view = self.view();
+            let view = self.chain.view();
             let number = view.manifest().number;
             let found = self.find_orphans(&view, listed, which, epoch).await;
             let is_newer =
-                |object: &ObjectInfo| self.keys.parse_manifest(&object.key) > Some(number);
+                |object: &ObjectInfo| self.chain.keys().parse_manifest(&object.key) > Some(number);
             if found.is_err() || listed.iter().any(is_newer) {
-                self.refresh().await?;
+                self.chain.refresh().await?;
                 if self.chain.manifest().number != number {
                     // The table of a later leader may never rest.
                     self.chain.check_leader(epoch)?;
@@ -129,19 +167,23 @@ impl RemotePartition {
             }
             let orphans = found?;
             let mut is_view_current = true;
-            self.commit(epoch, now_ms, |manifest| {
-                is_view_current = manifest.number == number;
-                if !is_view_current || orphans.is_empty() {
-                    return Ok(Verdict::Keep);
-                }
-                let names = orphans.iter().cloned();
-                let deletes = names.map(|relative| PendingDelete { relative, due_ms });
-                manifest.pending_deletes.extend(deletes);
-                Ok(Verdict::Write)
-            })
-            .await?;
+            self.chain
+                .commit(epoch, now_ms, |manifest| {
+                    is_view_current = manifest.number == number;
+                    if !is_view_current || orphans.is_empty() {
+                        return Ok(Verdict::Keep);
+                    }
+                    let names = orphans.iter().cloned();
+                    let deletes = names.map(|relative| PendingDelete { relative, due_ms });
+                    manifest.pending_deletes.extend(deletes);
+                    Ok(Verdict::Write)
+                })
+                .await?;
             if is_view_current {
-                self.metrics().swept_objects.inc_by(orphans.len() as u64);
+                self.chain
+                    .metrics()
+                    .swept_objects
+                    .inc_by(orphans.len() as u64);
                 return Ok(());
             }
         }
@@ -158,7 +200,7 @@ impl RemotePartition {
         let manifest = view.manifest();
         let names = listed
             .iter()
-            .filter_map(|object| self.keys.relative(&object.key));
+            .filter_map(|object| self.chain.keys().relative(&object.key));
         let mut unreferenced: HashSet<&str> = names.clone().collect();
         let mut uncovered: Vec<Range<Offset>> = Vec::new();
         let mut unlisted = Vec::new();
@@ -168,7 +210,7 @@ impl RemotePartition {
             } else if entry.lender().is_none()
                 && !unreferenced.remove(entry.name().relative().as_str())
             {
-                unlisted.push((self.keys.segment(&entry.name()), entry.last_offset));
+                unlisted.push((self.chain.keys().segment(&entry.name()), entry.last_offset));
             }
         };
         for pointer in &manifest.sealed {
@@ -180,7 +222,7 @@ impl RemotePartition {
         manifest.inline.iter().for_each(visit);
         // An object is either newer than the listing, or lost.
         for (key, last_offset) in unlisted {
-            match self.bucket().head(&key).await {
+            match self.chain.bucket().head(&key).await {
                 Err(error) if error.is_not_found() => {
                     return Err(TieringError::Missing { key, last_offset });
                 }
@@ -193,8 +235,8 @@ impl RemotePartition {
             .iter()
             .map(|object| &object.relative);
         let room = self
-            .shared
-            .max_pending_deletes
+            .chain
+            .max_pending_deletes()
             .saturating_sub(pending.len());
         for name in pending.chain(manifest.sealed.iter().map(|list| &list.relative)) {
             unreferenced.remove(name.as_str());
@@ -223,27 +265,33 @@ impl RemotePartition {
             |number| number < head.number && head.superseded.iter().all(|old| old.number != number);
         let keys = listed.iter().map(|object| &object.key);
         let stale: Vec<_> = keys
-            .filter(|key| self.keys.parse_manifest(key).is_some_and(is_stale))
+            .filter(|key| self.chain.keys().parse_manifest(key).is_some_and(is_stale))
             .cloned()
             .collect();
-        Ok(self.bucket().delete_many(&stale).await?)
+        Ok(self.chain.bucket().delete_many(&stale).await?)
     }
 
     /// Aborts the unfinished uploads of `epoch` and earlier epochs.
     pub(super) async fn abort_unfinished(&self, epoch: LeaderEpoch) -> Result<(), TieringError> {
         let head = self.chain.manifest().number;
-        let mut uploads = self.bucket().list_unfinished(self.keys.prefix()).await?;
-        uploads.retain(|upload| match self.keys.parse_manifest(&upload.key) {
-            // In a directory, the writers of the next manifest could mix up their temporary files.
-            Some(number) => number <= head,
-            None => self.keys.relative(&upload.key).is_some_and(|name| {
-                self.may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
-            }),
-        });
+        let mut uploads = self
+            .chain
+            .bucket()
+            .list_unfinished(self.chain.keys().prefix())
+            .await?;
+        uploads.retain(
+            |upload| match self.chain.keys().parse_manifest(&upload.key) {
+                // In a directory, the writers of the next manifest could mix up their temporary files.
+                Some(number) => number <= head,
+                None => self.chain.keys().relative(&upload.key).is_some_and(|name| {
+                    self.may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
+                }),
+            },
+        );
         stream::iter(uploads)
             .map(|upload| async move {
-                self.bucket().abort_unfinished(&upload).await?;
-                self.metrics().aborted_uploads.inc();
+                self.chain.bucket().abort_unfinished(&upload).await?;
+                self.chain.metrics().aborted_uploads.inc();
                 Ok(())
             })
             .buffer_unordered(PARALLEL_ABORTS)
@@ -256,9 +304,10 @@ impl RemotePartition {
     fn may_sweep(&self, name: &str, epoch: LeaderEpoch) -> bool {
         key::is_sealed_list(name)
             || ProducerPart::is_name(name)
-            || SegmentName::parse(name).is_some_and(|it| {
-                it.leader_epoch < epoch
-                    || it.leader_epoch == epoch && !self.replacing.lock().contains(&it.base_offset)
+            || SegmentName::parse(name).is_some_and(|segment| {
+                segment.leader_epoch < epoch
+                    || segment.leader_epoch == epoch
+                        && !self.compacted.contains(segment.base_offset)
             })
     }
 }

@@ -28,17 +28,21 @@ async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() 
         bucket.put(&key, bytes::Bytes::from(damaged)).await.unwrap();
         // A broker without a copy serves nothing, and knows which offsets depend on the list.
         let other = lead(&tier(small(&bucket)), id(0), 0).await;
-        let error = other.read(0, 1, true).await.unwrap_err();
+        let error = other.reader().read(0, 1, true).await.unwrap_err();
         assert_eq!(error.damaged_key(), Some(&*key), "byte {at}");
         assert_eq!(
-            other.find_object(&key).await.unwrap().as_ref(),
+            other.scrubber().find_object(&key).await.unwrap().as_ref(),
             Some(&object)
         );
-        assert!(!other.rewrite(&object, 0, 0).await.unwrap());
+        assert!(!other.repairer().rewrite(&object, 0, 0).await.unwrap());
 
-        let error = leader.check(&object, Duration::ZERO).await.unwrap_err();
+        let error = leader
+            .scrubber()
+            .check(&object, Duration::ZERO)
+            .await
+            .unwrap_err();
         assert_eq!(error.damaged_key(), Some(&*key), "byte {at}");
-        assert!(leader.rewrite(&object, 0, 0).await.unwrap());
+        assert!(leader.repairer().rewrite(&object, 0, 0).await.unwrap());
         assert_eq!(bucket.get(&key).await.unwrap(), intact);
     }
 }
@@ -60,14 +64,14 @@ async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome
         .put(&key, bytes::Bytes::from("damaged"))
         .await
         .unwrap();
-    let object = leader.find_object(&key).await.unwrap().unwrap();
+    let object = leader.scrubber().find_object(&key).await.unwrap().unwrap();
     store.plan(
         On::Put,
         "/manifest/",
         [Some(Fault::Before), Some(Fault::Denied)],
     );
-    leader.rewrite(&object, 0, 0).await.unwrap_err();
-    assert!(leader.rewrite(&object, 0, 0).await.unwrap());
+    leader.repairer().rewrite(&object, 0, 0).await.unwrap_err();
+    assert!(leader.repairer().rewrite(&object, 0, 0).await.unwrap());
     let next = lead(&tier(small(&bucket)), id(0), 1).await;
     assert_reads(&next, &log, 0, 1, true).await;
 }
@@ -79,16 +83,19 @@ async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it(
         let log = Log::regular(3, 1);
         let leader = lead(&tier(small(&bucket)), id(0), 0).await;
         log.upload(&leader).await;
-        let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
+        let listed = bucket
+            .list(&leader.chain().manifests_key(), None)
+            .await
+            .unwrap();
         let lost = Vec::from_iter(listed.into_iter().skip(kept).map(|it| it.key));
         bucket.delete_many(&lost).await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 1).await;
         if has_successor {
             next.take_over(0).await.unwrap();
         }
-        leader.refresh().await.unwrap();
-        next.refresh().await.unwrap();
-        assert_eq!(leader.was_taken_over(), has_successor);
+        leader.chain().refresh().await.unwrap();
+        next.chain().refresh().await.unwrap();
+        assert_eq!(leader.chain().was_taken_over(), has_successor);
         assert_eq!(next.view().end_offset() == Some(log.next), !has_successor);
     }
 }
@@ -104,10 +111,13 @@ async fn a_leader_stores_the_lost_manifest_that_it_has_loaded() {
         let mut options = small(&bucket);
         options.inline_segments = inline_segments;
         let leader = lead(&tier(options), id(0), 1).await;
-        let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
+        let listed = bucket
+            .list(&leader.chain().manifests_key(), None)
+            .await
+            .unwrap();
         let lost = Vec::from_iter(listed.into_iter().skip(1).map(|it| it.key));
         bucket.delete_many(&lost).await.unwrap();
-        leader.refresh().await.unwrap();
+        leader.chain().refresh().await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 2).await;
         for offset in [0, log.next - 1] {
             crate::support::assert_reads(&next, &log, offset, 1000, true).await;
@@ -128,7 +138,10 @@ async fn a_returning_manifest_counts_unless_later_uploads_have_reached_its_end()
                 .await
                 .unwrap();
         }
-        let listed = bucket.list(&first.manifests_key(), None).await.unwrap();
+        let listed = bucket
+            .list(&first.chain().manifests_key(), None)
+            .await
+            .unwrap();
         let lost = Vec::from_iter(listed.into_iter().map(|it| it.key));
         let key = lost.last().unwrap();
         let content = bucket.get(key).await.unwrap();
@@ -137,7 +150,7 @@ async fn a_returning_manifest_counts_unless_later_uploads_have_reached_its_end()
         Log::regular(uploads, 1).upload(&leader).await;
         let end = first.view().end_offset().max(leader.view().end_offset());
         bucket.put(key, content).await.unwrap();
-        leader.refresh().await.unwrap();
+        leader.chain().refresh().await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 10).await;
         for view in [leader.view(), next.view()] {
             let epoch = view.manifest().inline.last().unwrap().leader_epoch;

@@ -9,30 +9,59 @@ mod round;
 mod second_pass;
 mod writer;
 
+use std::sync::Arc;
+
 use strandline_env::Background;
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
+use super::replacer::Replacer;
+use super::uncommitted_offsets::UncommittedOffsets;
 use crate::compaction::options::{CompactionOptions, CompactionReport};
 use crate::compaction::plan::{CompactionPlan, CompactionPolicy, plan};
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::cleaning::Cleaning;
-use round::{Round, Terms};
+use round::{Round, RoundContext};
+use writer::Writer;
 
-impl RemotePartition {
+/// Compacts a partition's chain in the bucket.
+#[derive(Debug)]
+pub struct Compactor {
+    chain: Arc<PartitionChain>,
+    replacer: Arc<Replacer>,
+    /// The objects that a round has uploaded and not committed yet.
+    uncommitted: Arc<UncommittedOffsets>,
+    background: Background,
+}
+
+impl Compactor {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        replacer: Arc<Replacer>,
+        uncommitted: Arc<UncommittedOffsets>,
+        background: Background,
+    ) -> Self {
+        Self {
+            chain,
+            replacer,
+            uncommitted,
+            background,
+        }
+    }
+
     /// Returns the threads on which a round should run. They yield to the clients' requests.
     pub fn background(&self) -> &Background {
-        &self.shared.uploads
+        &self.background
     }
 
     /// Says whether a round is due. At most, this requests the sealed lists with dirty segments.
-    pub async fn plan_compaction(
+    pub async fn plan(
         &self,
         policy: CompactionPolicy,
         now_ms: i64,
     ) -> Result<CompactionPlan, TieringError> {
-        let view = self.view();
+        let view = self.chain.view();
         let cleaning = view.manifest().cleaning();
         let dirty = view.segments_from(cleaning.round_end).await?;
         Ok(plan(cleaning, &dirty, view.size_in_bytes(), policy, now_ms))
@@ -51,36 +80,42 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<CompactionReport, TieringError> {
         // A deposed leader must not replace what this round has read.
-        self.take_over(epoch, now_ms).await?;
-        let terms = Terms {
-            partition: self,
+        self.chain.take_over(epoch, now_ms).await?;
+        let context = RoundContext {
+            chain: &self.chain,
             options,
             epoch,
             is_wanted,
-            began: self.bucket().clock().instant(),
+            began: self.chain.bucket().clock().instant(),
             began_ms: now_ms,
         };
-        let mut round = Round::new(terms);
+        let mut round = Round::new(context);
         let mut segments = round.view.segments_from(0).await?;
-        segments.retain(|it| it.last_offset < end);
+        segments.retain(|entry| entry.last_offset < end);
         let round_end = segments
             .last()
             .ok_or(TieringError::SegmentsChanged)?
             .next_offset();
         let (scope, findings) = first_pass::run(&mut round, &segments).await?;
         let decided_end = scope.decided_end;
-        let horizon_ms = second_pass::run(&mut round, &segments, scope, findings).await?;
-        self.commit(epoch, terms.now_ms(), |manifest| {
-            terms.check_wanted()?;
-            manifest.set_cleaning(Cleaning {
-                round_end,
-                decided_end,
-                horizon_ms,
-                ..manifest.cleaning()
-            });
-            Ok(Verdict::Write)
-        })
-        .await?;
+        let writer = Writer {
+            context,
+            replacer: &self.replacer,
+            uncommitted: &self.uncommitted,
+        };
+        let horizon_ms = second_pass::run(&mut round, writer, &segments, scope, findings).await?;
+        self.chain
+            .commit(epoch, context.now_ms(), |manifest| {
+                context.check_wanted()?;
+                manifest.set_cleaning(Cleaning {
+                    round_end,
+                    decided_end,
+                    horizon_ms,
+                    ..manifest.cleaning()
+                });
+                Ok(Verdict::Write)
+            })
+            .await?;
         Ok(round.report)
     }
 }

@@ -5,9 +5,11 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
 use crate::error::TieringError;
 use crate::expire::{Bookmark, ExpirePlan, ExpireRequest, ExpireWithUpload, Expired};
 use crate::manifest::chain::Verdict;
@@ -20,7 +22,25 @@ const DELETE_BATCH_SIZE: usize = 1000;
 const FRONT: usize = 0;
 const LOOK_AHEAD: usize = 1;
 
-impl RemotePartition {
+/// Expires the oldest segments of a partition's chain, and deletes their objects after the grace period.
+/// Kafka's counterpart is `RLMExpirationTask`.
+#[derive(Debug)]
+pub struct Retention {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    /// Where earlier runs stopped in a sealed list, so that an idle run need not fetch it.
+    bookmarks: Mutex<[Option<Bookmark>; 2]>,
+}
+
+impl Retention {
+    pub(super) fn new(chain: Arc<PartitionChain>, locks: Arc<PartitionLocks>) -> Self {
+        Self {
+            chain,
+            locks,
+            bookmarks: Mutex::default(),
+        }
+    }
+
     /// Applies retention by committing a new log start offset. A later call deletes the expired
     /// objects after the grace period. Call this periodically even if retention is unlimited.
     pub async fn expire(
@@ -33,7 +53,7 @@ impl RemotePartition {
             .await
     }
 
-    /// Returns the log start offset that [`RemotePartition::expire`] would reach. Changes nothing.
+    /// Returns the log start offset that [`Retention::expire`] would reach. Changes nothing.
     pub async fn start_after_expiry(
         &self,
         request: &ExpireRequest,
@@ -42,24 +62,27 @@ impl RemotePartition {
         if let Some(start) = self.known_start_after_expiry(request, now_ms) {
             return Ok(start);
         }
-        let view = self.view();
+        let view = self.chain.view();
         let mut plan = new_plan(view.manifest(), request, u64::MAX, now_ms);
         for list in &view.manifest().sealed {
             if plan.skips(list) {
                 continue;
             }
             let live = view.live_segments(list).await?;
-            if let Some(at) = live.iter().position(|it| !plan.removes(it)) {
+            if let Some(at) = live.iter().position(|entry| !plan.removes(entry)) {
                 self.bookmarks.lock()[LOOK_AHEAD] =
                     Some(Bookmark::new(list, &live[..at], &live[at]));
                 return Ok(plan.log_start_offset);
             }
         }
-        view.manifest().inline.iter().all(|it| plan.removes(it));
+        view.manifest()
+            .inline
+            .iter()
+            .all(|entry| plan.removes(entry));
         Ok(plan.log_start_offset)
     }
 
-    /// Like [`RemotePartition::start_after_expiry`], but returns `None` instead of reading a sealed list.
+    /// Like [`Retention::start_after_expiry`], but returns `None` instead of reading a sealed list.
     pub fn known_start_after_expiry(&self, request: &ExpireRequest, now_ms: i64) -> Option<Offset> {
         let manifest = self.chain.manifest();
         let plan = new_plan(&manifest, request, u64::MAX, now_ms);
@@ -69,7 +92,7 @@ impl RemotePartition {
         )
     }
 
-    /// Like [`RemotePartition::expire`]. `start_reason` says why the request's log start has moved.
+    /// Like [`Retention::expire`]. `start_reason` says why the request's log start has moved.
     pub async fn expire_for(
         &self,
         start_reason: Removal,
@@ -83,11 +106,13 @@ impl RemotePartition {
             now_ms
         };
         self.chain.check_leader(epoch)?;
-        let end_offset = self.view().end_offset();
-        let deleted = self.delete_due(self.view().manifest(), due_by_ms).await;
-        let _table_waits = self.table_commits.read().await;
+        let end_offset = self.chain.view().end_offset();
+        let deleted = self
+            .delete_due(self.chain.view().manifest(), due_by_ms)
+            .await;
+        let _table_waits = self.locks.shared_commit().await;
         loop {
-            let view = self.view();
+            let view = self.chain.view();
             if view.end_offset() != end_offset {
                 // A late commit has tiered some of these bytes, and they must not count twice.
                 request.local_unuploaded_bytes = 0;
@@ -96,15 +121,16 @@ impl RemotePartition {
             let planned = self.plan_expiry(&view, &request, limit, now_ms).await;
             if planned.as_ref().is_err_and(TieringError::is_gone) {
                 // A deposed leader may have expired the sealed list.
-                self.refresh().await?;
+                self.chain.refresh().await?;
             }
-            let (plan, front) = planned?;
+            let planned = planned?;
+            let plan = &planned.plan;
             let reason = match plan.log_start_offset > request.log_start_offset {
                 true => Removal::Retention,
                 false => start_reason,
             };
             let Some(committed) = self
-                .commit_expiry(&view, (&plan, reason), &front, &deleted, (epoch, now_ms))
+                .commit_expiry(&view, &planned, reason, &deleted, epoch, now_ms)
                 .await?
             else {
                 continue;
@@ -121,8 +147,8 @@ impl RemotePartition {
 
     pub(super) fn count_expired(&self, segments: u64) {
         if segments > 0 {
-            let expired = &self.metrics().expired_segments;
-            expired.get_or_create(&self.label()).inc_by(segments);
+            let expired = &self.chain.metrics().expired_segments;
+            expired.get_or_create(&self.chain.label()).inc_by(segments);
         }
     }
 
@@ -132,7 +158,7 @@ impl RemotePartition {
         by: ExpireWithUpload,
         now_ms: i64,
     ) -> Option<SharedExpiry> {
-        let view = self.view();
+        let view = self.chain.view();
         let request = ExpireRequest {
             log_start_offset: 0,
             retention_ms: by.retention_ms,
@@ -145,23 +171,22 @@ impl RemotePartition {
             .delete_due(view.manifest(), by.deleted_by_ms.min(by.confirmed_ms))
             .await;
         let is_due = view.oldest_timestamp()? <= by.confirmed_ms.saturating_sub(by.retention_ms);
-        let (plan, front) = if is_due {
+        let planned = if is_due {
             let limit = self.expiry_limit(view.manifest(), &request, &deleted);
             self.plan_expiry(&view, &request, limit, by.confirmed_ms)
                 .await
                 .ok()?
         } else {
-            (
-                ExpirePlan::new(&request, 0, 0, 0, now_ms),
-                ExpiredEntries::default(),
-            )
+            PlannedExpiry {
+                plan: ExpirePlan::new(&request, 0, 0, 0, now_ms),
+                front: ExpiredEntries::default(),
+            }
         };
         Some(SharedExpiry {
             number: view.manifest().number,
-            plan,
-            front,
+            planned,
             deleted,
-            due_ms: now_ms.saturating_add(self.shared.delete_grace_ms),
+            due_ms: self.chain.delete_due_ms(now_ms),
         })
     }
 
@@ -176,10 +201,12 @@ impl RemotePartition {
         let due = manifest
             .pending_deletes
             .iter()
-            .filter(|it| it.due_ms <= now_ms);
-        let keys: Vec<_> = due.map(|it| self.keys.absolute(&it.relative)).collect();
+            .filter(|pending| pending.due_ms <= now_ms);
+        let keys: Vec<_> = due
+            .map(|pending| self.chain.keys().absolute(&pending.relative))
+            .collect();
         for batch in keys.chunks(DELETE_BATCH_SIZE) {
-            self.bucket().delete_many(batch).await?;
+            self.chain.bucket().delete_many(batch).await?;
         }
         Ok(())
     }
@@ -188,20 +215,22 @@ impl RemotePartition {
     async fn commit_expiry(
         &self,
         view: &ManifestView,
-        (plan, reason): (&ExpirePlan, Removal),
-        front: &ExpiredEntries,
+        planned: &PlannedExpiry,
+        reason: Removal,
         deleted: &HashSet<String>,
-        (epoch, now_ms): (LeaderEpoch, i64),
+        epoch: LeaderEpoch,
+        now_ms: i64,
     ) -> Result<Option<Arc<Manifest>>, TieringError> {
-        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let due_ms = self.chain.delete_due_ms(now_ms);
         let mut is_plan_current = true;
         let committed = self
+            .chain
             .commit(epoch, now_ms, |manifest| {
                 is_plan_current = manifest.number == view.manifest().number;
                 if !is_plan_current {
                     return Ok(Verdict::Keep);
                 }
-                let changed = apply(manifest, (plan, front), deleted, due_ms);
+                let changed = apply(manifest, planned, deleted, due_ms);
                 Ok(if changed {
                     Verdict::Remove(reason)
                 } else {
@@ -218,13 +247,13 @@ impl RemotePartition {
         request: &ExpireRequest,
         max_segments: u64,
         now_ms: i64,
-    ) -> Result<(ExpirePlan, ExpiredEntries), TieringError> {
+    ) -> Result<PlannedExpiry, TieringError> {
         let manifest = view.manifest();
         let mut front = ExpiredEntries::default();
         let known = new_plan(manifest, request, max_segments, now_ms)
             .without_lists(manifest, &*self.bookmarks.lock());
-        if let Some(plan) = known.filter(|it| it.segments == 0) {
-            return Ok((plan, front));
+        if let Some(plan) = known.filter(|plan| plan.segments == 0) {
+            return Ok(PlannedExpiry { plan, front });
         }
         let mut plan = new_plan(manifest, request, max_segments, now_ms);
         for pointer in &manifest.sealed {
@@ -249,7 +278,7 @@ impl RemotePartition {
                 } else {
                     self.bookmarks.lock()[FRONT] = Some(Bookmark::new(pointer, &[], first));
                 }
-                return Ok((plan, front));
+                return Ok(PlannedExpiry { plan, front });
             }
             front.lists += 1;
             front.names.push(pointer.relative.clone());
@@ -267,7 +296,7 @@ impl RemotePartition {
             .map(|entry| entry.name().relative());
         front.names.extend(names);
         front.inline = removed;
-        Ok((plan, front))
+        Ok(PlannedExpiry { plan, front })
     }
 
     /// Returns how many segments may expire now. There is no limit if the new log start is at or
@@ -284,13 +313,13 @@ impl RemotePartition {
         }
         let pending = manifest.pending_deletes.iter();
         let pending = pending.filter(|p| !deleted.contains(&p.relative)).count();
-        self.shared.max_pending_deletes.saturating_sub(pending) as u64
+        self.chain.max_pending_deletes().saturating_sub(pending) as u64
     }
 
     /// Returns `true` if a pending delete is due, or if its due time needs correcting because a
     /// clock was ahead.
     pub fn has_due_deletes(&self, now_ms: i64) -> bool {
-        let latest_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let latest_ms = self.chain.delete_due_ms(now_ms);
         let manifest = self.chain.manifest();
         let mut pending = manifest.pending_deletes.iter();
         pending.any(|object| object.due_ms <= now_ms || object.due_ms > latest_ms)
@@ -306,8 +335,11 @@ impl RemotePartition {
         let due: Vec<&str> = due.map(|pending| pending.relative.as_str()).collect();
         let mut deleted = HashSet::new();
         for batch in due.chunks(DELETE_BATCH_SIZE) {
-            let keys: Vec<String> = batch.iter().map(|name| self.keys.absolute(name)).collect();
-            if let Err(error) = self.bucket().delete_many(&keys).await {
+            let keys: Vec<String> = batch
+                .iter()
+                .map(|name| self.chain.keys().absolute(name))
+                .collect();
+            if let Err(error) = self.chain.bucket().delete_many(&keys).await {
                 tracing::warn!(%error, "cannot delete expired objects from the bucket; the next retention run will retry");
                 break;
             }
@@ -328,6 +360,13 @@ fn new_plan(
     ExpirePlan::new(request, start, bytes, max_segments, now_ms)
 }
 
+/// The result of retention for one manifest.
+#[derive(Debug)]
+struct PlannedExpiry {
+    plan: ExpirePlan,
+    front: ExpiredEntries,
+}
+
 /// The entries that expiry removes from the front of a manifest.
 #[derive(Debug, Default)]
 struct ExpiredEntries {
@@ -342,8 +381,7 @@ struct ExpiredEntries {
 pub(super) struct SharedExpiry {
     /// The manifest for which it was planned.
     number: u64,
-    plan: ExpirePlan,
-    front: ExpiredEntries,
+    planned: PlannedExpiry,
     deleted: HashSet<String>,
     due_ms: i64,
 }
@@ -351,8 +389,8 @@ pub(super) struct SharedExpiry {
 impl SharedExpiry {
     /// Returns the verdict for a manifest that has just got a new segment.
     pub(super) fn apply(&self, manifest: &mut Manifest) -> Verdict {
-        let planned = (&self.plan, &self.front);
-        match manifest.number == self.number && apply(manifest, planned, &self.deleted, self.due_ms)
+        match manifest.number == self.number
+            && apply(manifest, &self.planned, &self.deleted, self.due_ms)
         {
             true => Verdict::Remove(Removal::Retention),
             false => Verdict::Write,
@@ -362,7 +400,7 @@ impl SharedExpiry {
     /// Returns how many segments have expired if the upload has written this manifest.
     pub(super) fn segments_in(&self, number: u64) -> u64 {
         if number == self.number + 1 {
-            self.plan.segments
+            self.planned.plan.segments
         } else {
             0
         }
@@ -372,10 +410,11 @@ impl SharedExpiry {
 /// Returns `true` if the manifest has changed.
 fn apply(
     manifest: &mut Manifest,
-    (plan, front): (&ExpirePlan, &ExpiredEntries),
+    planned: &PlannedExpiry,
     deleted: &HashSet<String>,
     due_ms: i64,
 ) -> bool {
+    let PlannedExpiry { plan, front } = planned;
     let start = manifest.log_start_offset;
     let deletes = manifest.pending_deletes.len();
     manifest

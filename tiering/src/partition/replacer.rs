@@ -10,23 +10,27 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
-use super::deletion::drop_segments;
-use super::uploading::{append, check_not_swept};
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
+
+use super::deleter::drop_segments;
+use super::uploader::{Uploader, append, check_not_swept};
 use crate::compaction::audit;
 use crate::error::TieringError;
 use crate::invariants;
 use crate::manifest::chain::Verdict;
 use crate::manifest::cleaning::Cleaning;
 use crate::manifest::{Manifest, ManifestView, PendingDelete, SegmentEntry};
-use crate::upload::Written;
 use crate::upload::source::SegmentSource;
+use crate::upload::{SegmentCopier, Written};
 
 const PARALLEL_CHECKS: usize = 16;
 
 /// An uploaded object that is not part of the chain yet.
 #[derive(Debug)]
-pub struct Staged(pub(super) Written);
+pub struct Staged {
+    pub(super) object: Written,
+}
 
 /// The segments that a commit replaces.
 #[derive(Debug, Clone, Copy)]
@@ -40,30 +44,53 @@ pub(super) enum Replaced<'a> {
     Suffix(Offset),
 }
 
-impl RemotePartition {
-    /// Uploads a range for [`RemotePartition::replace_all`].
+/// Uploads objects that replace segments of a partition's chain, and commits them together.
+#[derive(Debug)]
+pub struct Replacer {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    copier: Arc<SegmentCopier>,
+    /// Counts the ranges of the local log among these objects.
+    uploader: Arc<Uploader>,
+}
+
+impl Replacer {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        locks: Arc<PartitionLocks>,
+        copier: Arc<SegmentCopier>,
+        uploader: Arc<Uploader>,
+    ) -> Self {
+        Self {
+            chain,
+            locks,
+            copier,
+            uploader,
+        }
+    }
+
+    /// Uploads a range for [`Replacer::replace_all`].
     pub async fn stage(
         &self,
         source: Arc<dyn SegmentSource>,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Staged, TieringError> {
-        let _upload = self.uploads.read().await;
-        self.chain.check_leader(epoch)?;
-        if self.chain.manifest().deleted {
-            return Err(TieringError::Deleted);
-        }
-        let (entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
-        Ok(Staged(Written::new(entry, summary)))
+        let _upload = self.locks.upload().await;
+        self.chain.check_may_upload(epoch)?;
+        let (entry, summary) = self.copier.copy(source, epoch, now_ms).await?;
+        Ok(Staged {
+            object: Written::new(entry, summary),
+        })
     }
 
     /// Deletes objects for which no commit was tried. After a failure, a sweep does that.
     pub async fn discard(&self, staged: &[Staged]) {
         let keys: Vec<_> = staged
             .iter()
-            .map(|it| self.keys.object(&it.0.entry))
+            .map(|staged| self.chain.keys().object(&staged.object.entry))
             .collect();
-        if let Err(error) = self.bucket().delete_many(&keys).await {
+        if let Err(error) = self.chain.bucket().delete_many(&keys).await {
             tracing::debug!(%error, "unused objects remain until the next sweep");
         }
     }
@@ -78,7 +105,7 @@ impl RemotePartition {
     ) -> Result<(), TieringError> {
         self.replace(Replaced::All, new, epoch, now_ms).await?;
         new.iter()
-            .for_each(|it| self.count_upload(it.0.entry.log_bytes));
+            .for_each(|staged| self.uploader.count_upload(staged.object.entry.log_bytes));
         Ok(())
     }
 
@@ -90,7 +117,7 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<(), TieringError> {
         // Otherwise the commits of a busy partition could make this repeat forever.
-        let _others_wait = self.table_commits.write().await;
+        let _others_wait = self.locks.exclusive_commit().await;
         loop {
             let replaced = self.try_replace(old, new, epoch, now_ms).await;
             // The deletion of the partition may have listed its objects before these arrived.
@@ -111,19 +138,25 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<bool, TieringError> {
-        let view = self.view();
-        let uploader = self.uploader();
+        let view = self.chain.view();
+
         let checks: Vec<_> = new
             .iter()
-            .map(|it| uploader.verify(&it.0.entry, &it.0.summary))
+            .map(|staged| {
+                self.copier
+                    .verify(&staged.object.entry, &staged.object.summary)
+            })
             .collect();
         stream::iter(checks)
             .buffer_unordered(PARALLEL_CHECKS)
             .try_collect::<()>()
             .await?;
-        let new: Vec<_> = new.iter().map(|it| it.0.entry.clone()).collect();
+        let new: Vec<_> = new
+            .iter()
+            .map(|staged| staged.object.entry.clone())
+            .collect();
         new.iter()
-            .try_for_each(|it| check_not_swept(view.manifest(), it))?;
+            .try_for_each(|entry| check_not_swept(view.manifest(), entry))?;
         let (mut next, unused) = match old {
             Replaced::All => with_only(&view, &new).await?,
             Replaced::These(old) => self.with_replacement(&view, old, &new).await?,
@@ -145,22 +178,23 @@ impl RemotePartition {
         if !matches!(old, Replaced::All) {
             audit::check_replacement(view.manifest(), &next)?;
         }
-        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let due_ms = self.chain.delete_due_ms(now_ms);
         next.pending_deletes.extend(
             unused
                 .into_iter()
                 .map(|relative| PendingDelete { relative, due_ms }),
         );
         let mut is_current = true;
-        self.commit(epoch, now_ms, |manifest| {
-            is_current = manifest.number == next.number;
-            if !is_current {
-                return Ok(Verdict::Keep);
-            }
-            manifest.clone_from(&next);
-            Ok(Verdict::Write)
-        })
-        .await?;
+        self.chain
+            .commit(epoch, now_ms, |manifest| {
+                is_current = manifest.number == next.number;
+                if !is_current {
+                    return Ok(Verdict::Keep);
+                }
+                manifest.clone_from(&next);
+                Ok(Verdict::Write)
+            })
+            .await?;
         Ok(is_current)
     }
 
@@ -173,16 +207,19 @@ impl RemotePartition {
     ) -> Result<(Manifest, Vec<String>), TieringError> {
         let mut next = view.manifest().clone();
         let mut unused = names(old);
-        let base = old.first().map_or(0, |it| it.base_offset);
-        let last = old.last().map_or(0, |it| it.last_offset);
+        let base = old.first().map_or(0, |entry| entry.base_offset);
+        let last = old.last().map_or(0, |entry| entry.last_offset);
         // An upload may have sealed some of them since the round began.
-        let lists = next.sealed.partition_point(|it| it.last_offset < base)
-            ..next.sealed.partition_point(|it| it.base_offset <= last);
+        let lists = next.sealed.partition_point(|list| list.last_offset < base)
+            ..next.sealed.partition_point(|list| list.base_offset <= last);
         let mut entries = Vec::new();
         for list in &next.sealed[lists.clone()] {
             entries.extend(view.live_segments(list).await?);
         }
-        let is_inline = next.sealed.last().is_none_or(|it| it.last_offset < last);
+        let is_inline = next
+            .sealed
+            .last()
+            .is_none_or(|list| list.last_offset < last);
         if is_inline {
             entries.append(&mut next.inline);
         }
@@ -192,7 +229,7 @@ impl RemotePartition {
             true => next.inline = entries,
             false => written = self.chain.write_list(&next, &entries).await?,
         }
-        unused.extend(next.sealed.splice(lists, written).map(|it| it.relative));
+        unused.extend(next.sealed.splice(lists, written).map(|list| list.relative));
         Ok((next, unused))
     }
 }
@@ -205,13 +242,13 @@ async fn with_only(
     let mut next = view.manifest().clone();
     let old = view.segments_from(0).await?;
     let mut unused = names(&old);
-    unused.extend(next.sealed.iter().map(|it| it.relative.clone()));
+    unused.extend(next.sealed.iter().map(|list| list.relative.clone()));
     drop_segments(&mut next);
     for entry in new {
         append(&mut next, entry)?;
     }
     // An earlier attempt may have succeeded after all.
-    let is_done = new.first().is_some_and(|it| old.contains(it));
+    let is_done = new.first().is_some_and(|entry| old.contains(entry));
     if is_done || next.end_offset() < view.end_offset() {
         return Err(TieringError::SegmentsChanged);
     }
@@ -227,11 +264,13 @@ async fn with_suffix(
     let mut next = view.manifest().clone();
     let lists = next
         .sealed
-        .split_off(next.sealed.partition_point(|it| it.last_offset < base));
+        .split_off(next.sealed.partition_point(|list| list.last_offset < base));
     if let Some(first) = lists.first() {
         next.inline = view.segments_from(first.base_offset).await?;
     }
-    let kept = next.inline.partition_point(|it| it.base_offset < base);
+    let kept = next
+        .inline
+        .partition_point(|entry| entry.base_offset < base);
     // Segments that were uploaded in the meantime stay, unless a round has changed them.
     let end = new.last().map_or(0, SegmentEntry::next_offset);
     if end < next.cleaned_end() {
@@ -240,7 +279,7 @@ async fn with_suffix(
     let old = Vec::from_iter(
         next.inline[kept..]
             .iter()
-            .take_while(|it| it.base_offset < end)
+            .take_while(|entry| entry.base_offset < end)
             .cloned(),
     );
     splice(&mut next.inline, next.log_start_offset, &old, new)?;
@@ -252,7 +291,7 @@ async fn with_suffix(
     });
     let unused = names(&old)
         .into_iter()
-        .chain(lists.into_iter().map(|it| it.relative));
+        .chain(lists.into_iter().map(|list| list.relative));
     Ok((next, unused.collect()))
 }
 
@@ -262,9 +301,12 @@ fn splice(
     old: &[SegmentEntry],
     new: &[SegmentEntry],
 ) -> Result<(), TieringError> {
-    let range =
-        |it: &[SegmentEntry]| Some(it.first()?.base_offset.max(start)..it.last()?.next_offset());
-    let at = all.windows(old.len().max(1)).position(|it| it == old);
+    let range = |entries: &[SegmentEntry]| {
+        Some(entries.first()?.base_offset.max(start)..entries.last()?.next_offset())
+    };
+    let at = all
+        .windows(old.len().max(1))
+        .position(|window| window == old);
     let at = at
         .filter(|_| range(old) == range(new))
         .ok_or(TieringError::SegmentsChanged)?;
@@ -275,6 +317,6 @@ fn splice(
 fn names(entries: &[SegmentEntry]) -> Vec<String> {
     let own = entries
         .iter()
-        .filter(|it| !it.is_gap() && it.lender().is_none());
-    own.map(|it| it.name().relative()).collect()
+        .filter(|entry| !entry.is_gap() && entry.lender().is_none());
+    own.map(|entry| entry.name().relative()).collect()
 }

@@ -19,7 +19,7 @@ async fn read_all(partition: &Leader, end: i64) -> Vec<u8> {
     let mut at = 0;
     let mut bytes = Vec::new();
     while at < end {
-        let read = partition.read(at, 1 << 24, true).await.unwrap();
+        let read = partition.reader().read(at, 1 << 24, true).await.unwrap();
         bytes.extend(read.parts.concat());
         at = read.end_offset;
     }
@@ -45,7 +45,7 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
         version: 1,
         ..TableState::default()
     };
-    original.commit_table(&table, 0, 0).await.unwrap();
+    original.table().commit(&table, 0, 0).await.unwrap();
     let original_id = options().cluster_id;
     let before = objects(&bucket, &original_id).await;
 
@@ -55,11 +55,11 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     };
     let copy = lead(&tier(of_copy), id(0), 1).await;
     for _ in 0..2 {
-        copy.borrow(&original, (false, i64::MAX), 1, 0)
+        copy.shallow_copy_from(&original, false, i64::MAX, 1, 0)
             .await
             .unwrap();
     }
-    assert!(!copy.has_table());
+    assert!(!copy.table().exists());
     assert_eq!(read_all(&copy, 7).await, read_all(&original, 7).await);
     let own = objects(&bucket, "copy").await;
     let copied = own.iter().filter(|it| it.key.contains("-0000000000-"));
@@ -72,13 +72,16 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     assert_eq!(problems.count(), 0);
 
     copy.upload(Arc::new(log.source(7)), 8, 0).await.unwrap();
-    copy.merge(merge_limits(2), 1, 0).await.unwrap();
-    copy.move_to_class("STANDARD_IA", 0, 1, 9).await.unwrap();
-    copy.sweep(1, 0).await.unwrap();
+    copy.merger().merge(merge_limits(2), 1, 0).await.unwrap();
+    copy.storage_classes()
+        .move_to_class("STANDARD_IA", 0, 1, 9)
+        .await
+        .unwrap();
+    copy.sweeper().sweep(1, 0).await.unwrap();
     for _ in 0..2 {
         copy.expire(10, expire_below(5)).await.unwrap();
     }
-    copy.clear(1, 10).await.unwrap();
+    copy.deleter().clear(1, 10).await.unwrap();
     copy.delete_all(10).await.unwrap();
     assert_eq!(objects(&bucket, &original_id).await, before);
 
@@ -89,7 +92,7 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     };
     let second = lead(&tier(second), id(0), 1).await;
     second
-        .borrow(&original, (false, i64::MAX), 1, 0)
+        .shallow_copy_from(&original, false, i64::MAX, 1, 0)
         .await
         .unwrap();
     let keys = [lost.key.clone()];

@@ -9,14 +9,14 @@ use strandline_records::{Batch, BatchHeader, Compacted};
 use strandline_types::Offset;
 
 use super::round::{Round, blocking};
-use super::writer::{self, Output};
+use super::writer::{Output, Writer};
 use crate::compaction::audit::{Audit, Evidence};
 use crate::compaction::filter::{Filter, Horizons};
-use crate::compaction::piece::Piece;
+use crate::compaction::new_segment::NewSegment;
 use crate::compaction::scan::{Findings, Scope};
 use crate::error::TieringError;
 use crate::manifest::SegmentEntry;
-use crate::partition::merge::MergeLimits;
+use crate::partition::merger::MergeLimits;
 use crate::upload::source::SegmentSource;
 use crate::violation::Violation;
 
@@ -26,12 +26,13 @@ const MAX_GROUP: usize = 256;
 /// Returns the time at which all remaining tombstones and markers have expired.
 pub(super) async fn run(
     round: &mut Round<'_>,
+    writer: Writer<'_>,
     segments: &[SegmentEntry],
     scope: Scope,
     findings: Findings,
 ) -> Result<Option<i64>, TieringError> {
     let (outputs, received) = mpsc::channel(0);
-    let terms = round.terms;
+
     let pass = Pass {
         round: &mut *round,
         scope,
@@ -40,12 +41,11 @@ pub(super) async fn run(
         outputs,
     };
     // After a failure of the pass, the writer still commits the complete groups.
-    let (horizon_ms, written) =
-        futures::join!(pass.run(segments, findings), writer::run(terms, received));
+    let (horizon_ms, written) = futures::join!(pass.run(segments, findings), writer.run(received));
     // A violation must be reported even if the store fails too.
     let (horizon_ms, written) = match horizon_ms {
         Err(violation @ TieringError::Invariant(_)) => return Err(violation),
-        horizon_ms => written.and_then(|it| Ok((horizon_ms?, it)))?,
+        horizon_ms => written.and_then(|report| Ok((horizon_ms?, report)))?,
     };
     round.report.written_bytes = written.written_bytes;
     round.report.replaced_bytes = written.replaced_bytes;
@@ -57,7 +57,7 @@ pub(super) async fn run(
 struct Group {
     old: Vec<SegmentEntry>,
     is_split: bool,
-    piece: Piece,
+    piece: NewSegment,
     last_batch: Option<BatchHeader>,
     producer_snapshot: Bytes,
     is_changed: bool,
@@ -82,10 +82,12 @@ impl Pass<'_, '_> {
         all = findings
             .segments
             .iter()
-            .map(|it| it.numbers.clone())
+            .map(|scanned| scanned.numbers.clone())
             .collect();
         (have_dead, filter) = blocking(move || {
-            let found = all.into_iter().map(|it| filter.dead.contains_any(it));
+            let found = all
+                .into_iter()
+                .map(|numbers| filter.dead.contains_any(numbers));
             Ok((found.collect::<io::Result<_>>()?, filter))
         })
         .await?;
@@ -97,8 +99,11 @@ impl Pass<'_, '_> {
             },
         );
         let all: Vec<_> = all.collect();
-        self.round
-            .expect(all.iter().filter(|it| it.3).map(|it| it.0), usize::MAX);
+        self.round.expect(
+            all.iter()
+                .filter_map(|(entry, .., is_affected)| is_affected.then_some(*entry)),
+            usize::MAX,
+        );
         for (entry, numbers, has_dead, is_affected) in all {
             filter.number = numbers.start;
             if !self.may_join(entry, has_dead) {
@@ -121,12 +126,12 @@ impl Pass<'_, '_> {
     }
 
     fn is_small(&self, bytes: u64) -> bool {
-        bytes < self.round.terms.options.object_bytes as u64 / 4
+        bytes < self.round.context.options.object_bytes as u64 / 4
     }
 
     fn may_join(&self, next: &SegmentEntry, has_dead: bool) -> bool {
         let group = &self.group;
-        let options = self.round.terms.options;
+        let options = self.round.context.options;
         let bytes = group.piece.size_in_bytes();
         let has_room = bytes + next.log_bytes <= options.object_bytes as u64
             || has_dead && self.is_small(bytes);
@@ -139,7 +144,7 @@ impl Pass<'_, '_> {
         has_room
             && !group.is_split
             && group.old.len() < MAX_GROUP
-            && lists.all(|it| it.last_offset + 1 != next.base_offset)
+            && lists.all(|list| list.last_offset + 1 != next.base_offset)
             && limits.allows(&[&group.old, std::slice::from_ref(next)].concat())
     }
 
@@ -149,7 +154,7 @@ impl Pass<'_, '_> {
         mut filter: Filter,
     ) -> Result<Filter, TieringError> {
         if self.group.old.is_empty() {
-            self.group.piece = Piece::at(entry.base_offset);
+            self.group.piece = NewSegment::at(entry.base_offset);
         }
         self.group.old.push(entry.clone());
         let mut download = self.round.open(entry).await?;
@@ -158,11 +163,15 @@ impl Pass<'_, '_> {
             let scope = self.scope.clone();
             let results: Vec<_>;
             (results, filter) = blocking(move || {
-                let results = batches.into_iter().map(|it| {
+                let results = batches.into_iter().map(|batch| {
                     let first = filter.number;
-                    let result = filter.apply(&it, horizons)?;
+                    let result = filter.apply(&batch, horizons)?;
                     let overwritten = filter.dead.count(first..filter.number)?;
-                    Ok((result, Evidence::of(&it, overwritten, &scope, horizons), it))
+                    Ok((
+                        result,
+                        Evidence::of(&batch, overwritten, &scope, horizons),
+                        batch,
+                    ))
                 });
                 Ok((results.collect::<io::Result<_>>()?, filter))
             })
@@ -177,15 +186,15 @@ impl Pass<'_, '_> {
 
     fn horizons(&self) -> Horizons {
         let round = &self.round;
-        let now_ms = self.round.terms.now_ms();
-        let retention_ms = round.terms.options.delete_retention_ms;
+        let now_ms = self.round.context.now_ms();
+        let retention_ms = round.context.options.delete_retention_ms;
         Horizons {
             trusted_end: round.view.manifest().cleaning().decided_end,
-            passed_ms: round.terms.options.confirmed_ms,
+            passed_ms: round.context.options.confirmed_ms,
             tombstone_ms: now_ms.saturating_add(retention_ms),
             // A reader of a replaced object must still find its aborted transactions.
             marker_ms: now_ms
-                .saturating_add(retention_ms.max(round.terms.partition.shared.delete_grace_ms)),
+                .saturating_add(retention_ms.max(round.context.chain.delete_grace_ms())),
         }
     }
 
@@ -213,7 +222,7 @@ impl Pass<'_, '_> {
         };
         let bytes = self.group.piece.size_in_bytes();
         if bytes > 0
-            && bytes + batch.size_in_bytes() as u64 > self.round.terms.options.object_bytes as u64
+            && bytes + batch.size_in_bytes() as u64 > self.round.context.options.object_bytes as u64
         {
             self.send(header.base_offset, false).await?;
         }
@@ -226,7 +235,12 @@ impl Pass<'_, '_> {
         let group = &mut self.group;
         let output = Output {
             piece: group.piece.split_off(next_offset, &group.old),
-            created_ms: group.old.iter().map(|it| it.created_ms).max().unwrap_or(0),
+            created_ms: group
+                .old
+                .iter()
+                .map(|entry| entry.created_ms)
+                .max()
+                .unwrap_or(0),
             replaces: if is_last {
                 std::mem::take(&mut group.old)
             } else {

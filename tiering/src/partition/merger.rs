@@ -11,14 +11,16 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_types::LeaderEpoch;
 
-use super::RemotePartition;
-use super::uploading::check_not_swept;
-use crate::compaction::piece::Piece;
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
+
+use super::uploader::{Uploader, check_not_swept};
+use crate::compaction::new_segment::NewSegment;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, PendingDelete, SegmentEntry};
 use crate::segment_object::SegmentTail;
-use crate::upload::Written;
+use crate::upload::{SegmentCopier, Written};
 
 /// Only smaller objects are merged.
 const SMALL_BYTES: u64 = 1 << 20;
@@ -88,7 +90,31 @@ pub(super) fn may_be_merged(entry: &SegmentEntry) -> bool {
         && entry.lender().is_none()
 }
 
-impl RemotePartition {
+/// Merges the newest segments of a partition's chain while they are small.
+#[derive(Debug)]
+pub struct Merger {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    copier: Arc<SegmentCopier>,
+    /// Verifies and commits the merged object.
+    uploader: Arc<Uploader>,
+}
+
+impl Merger {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        locks: Arc<PartitionLocks>,
+        copier: Arc<SegmentCopier>,
+        uploader: Arc<Uploader>,
+    ) -> Self {
+        Self {
+            chain,
+            locks,
+            copier,
+            uploader,
+        }
+    }
+
     /// Merges the newest segments if they are all small. Otherwise it sends no request, so call
     /// this after each upload.
     pub async fn merge(
@@ -99,34 +125,35 @@ impl RemotePartition {
     ) -> Result<(), TieringError> {
         let manifest = self.chain.manifest();
         let has_room =
-            manifest.pending_deletes.len() + limits.segments <= self.shared.max_pending_deletes;
+            manifest.pending_deletes.len() + limits.segments <= self.chain.max_pending_deletes();
         let Some(parts) = limits.select(&manifest).filter(|_| has_room) else {
             return Ok(());
         };
         self.chain.check_leader(epoch)?;
-        let _upload = self.uploads.read().await;
+        let _upload = self.locks.upload().await;
         let downloads: Vec<_> = parts.iter().map(|part| self.download(part)).collect();
         let mut downloads = stream::iter(downloads).buffered(PARALLEL_READS);
-        let mut piece = Piece::at(parts.first().map_or(0, |part| part.base_offset));
+        let mut piece = NewSegment::at(parts.first().map_or(0, |part| part.base_offset));
         while let Some((batches, tail)) = downloads.try_next().await? {
             piece.push_segment(&batches, tail);
         }
         let source = Arc::new(piece);
-        let (mut entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
+        let (mut entry, summary) = self.copier.copy(source, epoch, now_ms).await?;
         entry.tagged.set(MERGED_TAG, Bytes::new());
-        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let due_ms = self.chain.delete_due_ms(now_ms);
         let insert = |manifest: &mut Manifest, merged: &SegmentEntry| {
             replace(manifest, parts, merged, due_ms)
         };
-        self.commit_object(Written::new(entry, summary), insert, epoch, now_ms)
+        self.uploader
+            .commit_object(Written::new(entry, summary), insert, epoch, now_ms)
             .await?;
         Ok(())
     }
 
     /// Returns the verified batches and indexes of a segment. It bypasses the readers' cache.
     async fn download(&self, entry: &SegmentEntry) -> Result<(Bytes, SegmentTail), TieringError> {
-        let key = self.keys.segment(&entry.name());
-        let mut bytes = self.bucket().get(&key).await?;
+        let key = self.chain.keys().segment(&entry.name());
+        let mut bytes = self.chain.bucket().get(&key).await?;
         let undecodable = |error| TieringError::undecodable(&key, error);
         let tail = SegmentTail::parse(&bytes).map_err(undecodable)?;
         if tail.footer_crc != entry.footer_crc || bytes.len() as u64 != entry.object_bytes {

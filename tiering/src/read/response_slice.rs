@@ -32,7 +32,7 @@ impl AsRef<[u8]> for BudgetedSlice {
 }
 
 /// Returns the bytes of `chunk` in `range`, which must be in bounds.
-pub(crate) fn piece(chunk: &Bytes, range: Range<usize>, budget: &ByteBudget) -> Bytes {
+pub(crate) fn response_slice(chunk: &Bytes, range: Range<usize>, budget: &ByteBudget) -> Bytes {
     let len = range.len();
     if len >= chunk.len() / LARGE_DIVISOR {
         return chunk.slice(range);
@@ -64,19 +64,25 @@ mod tests {
         let budget = ByteBudget::new(CHUNK as u64);
         let medium = 5..5 + CHUNK / 8;
         let small = 5..5 + CHUNK / 100;
-        let first = piece(&chunk, medium.clone(), &budget);
-        let second = piece(&chunk, medium.clone(), &budget);
+        let first = response_slice(&chunk, medium.clone(), &budget);
+        let second = response_slice(&chunk, medium.clone(), &budget);
         assert!(is_shared(&chunk, &first) && !is_shared(&chunk, &second));
         assert_eq!((first.len(), &first), (CHUNK / 8, &second));
         // Large pieces need no budget.
-        assert!(is_shared(&chunk, &piece(&chunk, 0..CHUNK / 4, &budget)));
+        assert!(is_shared(
+            &chunk,
+            &response_slice(&chunk, 0..CHUNK / 4, &budget)
+        ));
 
         // Dropping the last reference releases the permit.
         let rest = first.slice(1..);
         drop(first);
-        assert!(!is_shared(&chunk, &piece(&chunk, medium.clone(), &budget)));
+        assert!(!is_shared(
+            &chunk,
+            &response_slice(&chunk, medium.clone(), &budget)
+        ));
         drop(rest);
-        assert!(!is_shared(&chunk, &piece(&chunk, small, &budget)));
-        assert!(is_shared(&chunk, &piece(&chunk, medium, &budget)));
+        assert!(!is_shared(&chunk, &response_slice(&chunk, small, &budget)));
+        assert!(is_shared(&chunk, &response_slice(&chunk, medium, &budget)));
     }
 }

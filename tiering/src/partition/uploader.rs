@@ -1,24 +1,71 @@
 //! Uploads and commits ranges of a partition. Rules: T-1, T-2, T-4, T-13 (see the crate's docs).
 //!
-//! **Retries**: the partition remembers an uploaded object until it is committed. After a failed
+//! **Retries**: the uploader remembers an uploaded object until it is committed. After a failed
 //! verification or commit, the range is not uploaded again.
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::{RemotePartition, producers};
+use super::chain::PartitionChain;
+use super::locks::PartitionLocks;
+
+use super::producers::{self, ProducerStore};
+use super::retention::Retention;
+use super::table::RemoteTable;
 use crate::error::TieringError;
 use crate::expire::ExpireWithUpload;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, SegmentEntry};
 use crate::segment_object::EpochStart;
 use crate::upload::source::SegmentSource;
-use crate::upload::{Uploaded, Uploader, Written};
+use crate::upload::{SegmentCopier, Uploaded, Written};
 
-impl RemotePartition {
+/// Appends ranges of the local log to a partition's chain. Kafka's counterpart is `RLMCopyTask`.
+///
+/// An upload copies a range to a segment object, verifies the object, and commits it.
+#[derive(Debug)]
+pub struct Uploader {
+    chain: Arc<PartitionChain>,
+    locks: Arc<PartitionLocks>,
+    copier: Arc<SegmentCopier>,
+    producers: Arc<ProducerStore>,
+    /// Supplies the expiry that shares an upload's manifest.
+    retention: Arc<Retention>,
+    /// Supplies the table's state that shares an upload's manifest.
+    table: Arc<RemoteTable>,
+    /// The uploaded objects that are not committed yet, in order. A retry reuses them instead of uploading again.
+    written: Mutex<Vec<Written>>,
+    /// Whether the last attempt to write a segment object failed.
+    has_failed_write: AtomicBool,
+    uploaded_bytes: AtomicU64,
+}
+
+impl Uploader {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        locks: Arc<PartitionLocks>,
+        copier: Arc<SegmentCopier>,
+        producers: Arc<ProducerStore>,
+        retention: Arc<Retention>,
+        table: Arc<RemoteTable>,
+    ) -> Self {
+        Self {
+            chain,
+            locks,
+            copier,
+            producers,
+            retention,
+            table,
+            written: Mutex::default(),
+            has_failed_write: AtomicBool::new(false),
+            uploaded_bytes: AtomicU64::new(0),
+        }
+    }
+
     /// Uploads a range and commits it as the leader for `epoch`. `limit` is the smaller of high
     /// watermark and last stable offset. If an earlier call left an uncommitted object, this call
     /// commits that object and ignores `source`.
@@ -32,34 +79,43 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
-        self.upload_and_expire(&[source], limit, None, epoch, now_ms)
+        self.upload_and_expire(source, &[], limit, None, epoch, now_ms)
             .await
     }
 
-    /// Like [`RemotePartition::upload`], for consecutive ranges. It writes them concurrently, commits
+    /// Like [`Uploader::upload`], for consecutive ranges. It writes them concurrently, commits
     /// those before the first failure in order, and returns the last one. If it can, the first
     /// manifest expires old segments.
     pub async fn upload_and_expire(
         &self,
-        sources: &[Arc<dyn SegmentSource>],
+        first: Arc<dyn SegmentSource>,
+        following: &[Arc<dyn SegmentSource>],
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
-        let uploaded = self.try_upload(sources, limit, expiry, epoch, now_ms).await;
+        let uploaded = self
+            .try_upload(first, following, limit, expiry, epoch, now_ms)
+            .await;
         if uploaded.is_err() {
-            self.metrics()
+            self.chain
+                .metrics()
                 .upload_errors
-                .get_or_create(&self.label())
+                .get_or_create(&self.chain.label())
                 .inc();
         }
         uploaded
     }
 
+    /// Returns the total size of the batches that were uploaded through this handle.
+    pub fn uploaded_bytes(&self) -> u64 {
+        self.uploaded_bytes.load(Ordering::Relaxed)
+    }
+
     pub(super) fn count_upload(&self, bytes: u64) {
-        let metrics = self.metrics();
-        let label = &self.label();
+        let metrics = self.chain.metrics();
+        let label = &self.chain.label();
         metrics.uploaded_segments.get_or_create(label).inc();
         metrics.uploaded_bytes.get_or_create(label).inc_by(bytes);
         self.uploaded_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -67,39 +123,37 @@ impl RemotePartition {
 
     async fn try_upload(
         &self,
-        sources: &[Arc<dyn SegmentSource>],
+        first: Arc<dyn SegmentSource>,
+        following: &[Arc<dyn SegmentSource>],
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
+        let sources = &[std::slice::from_ref(&first), following].concat();
         if let Some(next_offset) = sources
             .iter()
-            .map(|it| it.next_offset())
-            .find(|it| *it > limit)
+            .map(|source| source.next_offset())
+            .find(|next_offset| *next_offset > limit)
         {
             return Err(TieringError::AboveLimit { next_offset, limit });
         }
-        let source = sources.first().ok_or(TieringError::Cancelled)?;
-        let next_offset = source.next_offset();
-        let clock = self.shared.fetcher.bucket.clock();
+        let next_offset = first.next_offset();
+        let clock = self.chain.bucket().clock();
         let began = clock.instant();
-        let _upload = self.uploads.read().await;
+        let _upload = self.locks.upload().await;
         if let Some(uploaded) = self.commit_written(epoch, now_ms).await? {
             return Ok(uploaded);
         }
         // Check early to avoid a useless upload; the commit checks again. The cached manifest may
         // be stale.
-        if check_contiguous(&self.chain.manifest(), source.base_offset(), next_offset).is_err() {
-            self.refresh().await?;
-            check_contiguous(&self.chain.manifest(), source.base_offset(), next_offset)?;
+        if check_contiguous(&self.chain.manifest(), first.base_offset(), next_offset).is_err() {
+            self.chain.refresh().await?;
+            check_contiguous(&self.chain.manifest(), first.base_offset(), next_offset)?;
         }
-        self.chain.check_leader(epoch)?;
-        if self.chain.manifest().deleted {
-            return Err(TieringError::Deleted);
-        }
+        self.chain.check_may_upload(epoch)?;
         self.check_store_after_failure().await?;
-        let written = self.write_all(sources, epoch, now_ms).await;
+        let written = self.copy_segments(sources, epoch, now_ms).await;
         self.has_failed_write
             .store(written.is_err(), Ordering::Relaxed);
         *self.written.lock() = written?;
@@ -107,11 +161,12 @@ impl RemotePartition {
         // starts at the commit.
         let took_ms = i64::try_from(clock.since(began).as_millis()).unwrap_or(i64::MAX);
         let committed = self.commit_and_expire(expiry, epoch, now_ms.saturating_add(took_ms));
+        // A concurrent upload may have committed or dropped the objects.
         committed.await?.ok_or(TieringError::Cancelled)
     }
 
-    /// Writes the objects of consecutive ranges, and the producer objects that they need.
-    async fn write_all(
+    /// Copies consecutive ranges to segment objects, and writes the producer objects that they need.
+    async fn copy_segments(
         &self,
         sources: &[Arc<dyn SegmentSource>],
         epoch: LeaderEpoch,
@@ -119,18 +174,21 @@ impl RemotePartition {
     ) -> Result<Vec<Written>, TieringError> {
         let mut new_parts = Vec::new();
         let write = async {
-            let prepared = self.prepare_producers(sources, &mut new_parts).await?;
+            let prepared = self.producers.prepare(sources, &mut new_parts).await?;
             let (sources, parts): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
-            let written = self.uploader().write_all(&sources, epoch, now_ms).await?;
+            let written = self.copier.copy_all(&sources, epoch, now_ms).await?;
             Ok(written
                 .into_iter()
                 .zip(parts)
-                .map(|(it, producers)| Written { producers, ..it })
+                .map(|(object, producers)| Written {
+                    producers,
+                    ..object
+                })
                 .collect())
         };
         let written = write.await;
         if written.is_err()
-            && let Err(error) = self.bucket().delete_many(&new_parts).await
+            && let Err(error) = self.chain.bucket().delete_many(&new_parts).await
         {
             tracing::debug!(%error, "objects after a failed upload remain until the next sweep");
         }
@@ -143,22 +201,10 @@ impl RemotePartition {
         if !self.has_failed_write.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let key = self.keys.manifest(self.chain.manifest().number);
-        match self.bucket().head(&key).await {
+        let key = self.chain.keys().manifest(self.chain.manifest().number);
+        match self.chain.bucket().head(&key).await {
             Err(error) if !error.is_not_found() => Err(error.into()),
             _ => Ok(()),
-        }
-    }
-
-    pub(super) fn uploader(&self) -> Uploader<'_> {
-        Uploader {
-            bucket: self.bucket(),
-            keys: &self.keys,
-            topic_id: self.id.topic_id,
-            partition: self.id.partition,
-            options: self.shared.writer_options,
-            transfers: &self.shared.transfers,
-            is_backlog: false,
         }
     }
 
@@ -182,7 +228,10 @@ impl RemotePartition {
         let all = self.written.lock().clone();
         let mut last = None;
         // Never commit an object from an earlier leader epoch.
-        for written in all.into_iter().filter(|it| it.entry.leader_epoch == epoch) {
+        for written in all
+            .into_iter()
+            .filter(|object| object.entry.leader_epoch == epoch)
+        {
             last = Some(
                 self.commit_next(written, expiry.take(), epoch, now_ms)
                     .await?,
@@ -199,28 +248,28 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
         let expiry = match expiry {
-            Some(by) => self.plan_shared_expiry(by, now_ms).await,
+            Some(by) => self.retention.plan_shared_expiry(by, now_ms).await,
             None => None,
         };
         let parts = written.producers.clone();
-        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let due_ms = self.chain.delete_due_ms(now_ms);
         let insert = |manifest: &mut Manifest, entry: &SegmentEntry| {
             if append(manifest, entry)? == Verdict::Keep {
                 return Ok(Verdict::Keep);
             }
             producers::list(manifest, &parts, due_ms)?;
-            self.uncommitted_table
-                .lock()
-                .add_to(manifest, &(entry.base_offset..entry.next_offset()));
+            self.table
+                .add_to_upload(manifest, &(entry.base_offset..entry.next_offset()));
             Ok(expiry
                 .as_ref()
-                .map_or(Verdict::Write, |it| it.apply(manifest)))
+                .map_or(Verdict::Write, |expiry| expiry.apply(manifest)))
         };
         let committed = self.commit_object(written, insert, epoch, now_ms).await;
         if let Ok(uploaded) = &committed
             && let Some(expiry) = &expiry
         {
-            self.count_expired(expiry.segments_in(uploaded.manifest_number));
+            self.retention
+                .count_expired(expiry.segments_in(uploaded.manifest_number));
         }
         let is_recoverable = |error: &TieringError| match error {
             TieringError::Bucket(error) => !error.is_not_found(),
@@ -228,7 +277,9 @@ impl RemotePartition {
         };
         match &committed {
             Ok(Uploaded { entry, .. }) => {
-                self.written.lock().retain(|it| it.entry.uuid != entry.uuid);
+                self.written
+                    .lock()
+                    .retain(|object| object.entry.uuid != entry.uuid);
                 self.count_upload(entry.log_bytes);
             }
             Err(error) if is_recoverable(error) => {}
@@ -245,12 +296,12 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
-        let mut keys = vec![self.keys.segment(&written.entry.name())];
+        let mut keys = vec![self.chain.keys().segment(&written.entry.name())];
         keys.extend(
             written
                 .producers
                 .iter()
-                .map(|it| self.keys.absolute(&it.relative())),
+                .map(|part| self.chain.keys().absolute(&part.relative())),
         );
         let committed = self.verify_and_commit(written, insert, epoch, now_ms).await;
         // The deletion of the partition may have listed its objects before this one arrived.
@@ -259,10 +310,10 @@ impl RemotePartition {
                 self.written
                     .lock()
                     .iter()
-                    .map(|it| self.keys.segment(&it.entry.name())),
+                    .map(|object| self.chain.keys().segment(&object.entry.name())),
             );
             keys.dedup();
-            self.bucket().delete_many(&keys).await?;
+            self.chain.bucket().delete_many(&keys).await?;
         }
         committed
     }
@@ -279,14 +330,14 @@ impl RemotePartition {
             summary,
             producers,
         } = written;
-        let _table_waits = self.table_commits.read().await;
+        let _table_waits = self.locks.shared_commit().await;
         loop {
             // T-13: if the chain advances after the verification, a sweep may have deleted the object.
             let verified_at = self.chain.manifest().number;
-            self.uploader().verify(&entry, &summary).await?;
-            self.verify_producers(&producers).await?;
+            self.copier.verify(&entry, &summary).await?;
+            self.producers.verify(&producers).await?;
             let mut is_verified = true;
-            let committed = self.commit(epoch, now_ms, |manifest| {
+            let committed = self.chain.commit(epoch, now_ms, |manifest| {
                 is_verified = manifest.number == verified_at;
                 if is_verified {
                     insert(manifest, &entry)
@@ -305,7 +356,7 @@ impl RemotePartition {
     }
 
     /// Marks `offsets` as lost, so that uploads can continue after them. `epochs` are their leader
-    /// epochs, which other replicas compare with their logs. Fails like [`RemotePartition::upload`].
+    /// epochs, which other replicas compare with their logs. Fails like [`Uploader::upload`].
     pub async fn record_gap(
         &self,
         offsets: Range<Offset>,
@@ -317,7 +368,8 @@ impl RemotePartition {
             epochs,
             ..SegmentEntry::gap(offsets.start, offsets.end - 1, epoch, now_ms)
         };
-        self.commit(epoch, now_ms, |manifest| append(manifest, &gap))
+        self.chain
+            .commit(epoch, now_ms, |manifest| append(manifest, &gap))
             .await?;
         Ok(())
     }

@@ -14,8 +14,8 @@ use strandline_types::Offset;
 
 use super::stream::Stream;
 use super::window::IDLE;
-use crate::read::held::HeldChunks;
 use crate::read::memory::ReadMemory;
+use crate::read::reader_chunks::ReaderChunks;
 
 /// Maximum number of readers per partition.
 const MAX_PER_PARTITION: usize = 64;
@@ -33,7 +33,7 @@ type Key = (u64, Offset, u64);
 
 /// The readers that have no read in progress.
 #[derive(Debug, Default)]
-pub(super) struct Parked {
+pub(super) struct InactiveReaders {
     streams: BTreeMap<Key, Entry>,
     serial: u64,
     /// The readers that were idle at the last sweep, the oldest last.
@@ -51,7 +51,7 @@ struct Entry {
     is_overtaken: bool,
 }
 
-impl Parked {
+impl InactiveReaders {
     pub(super) fn is_empty(&self) -> bool {
         self.streams.is_empty()
     }
@@ -102,7 +102,7 @@ impl Parked {
             && let Some(key) = self.idle.last()
         {
             let oldest = self.streams.get_mut(key);
-            match oldest.and_then(|entry| entry.stream.held.release_last()) {
+            match oldest.and_then(|entry| entry.stream.chunks.release_last()) {
                 Some(bytes) => self.debt_bytes += bytes,
                 None => drop(self.idle.pop()),
             }
@@ -118,15 +118,15 @@ impl Parked {
             let stream = &mut entry.stream;
             let age = now.saturating_sub(entry.since);
             if age >= RETRY_TIME {
-                stream.held.keep_borrowed(memory);
+                stream.chunks.keep_borrowed(memory);
             }
             if age >= IDLE {
                 stream.membership = None;
                 self.idle.push(*key);
                 if entry.is_overtaken {
-                    stream.held = HeldChunks::default();
+                    stream.chunks = ReaderChunks::default();
                 } else if memory.is_exhausted() {
-                    stream.held.release_borrowed();
+                    stream.chunks.release_borrowed();
                 }
             }
             age < EXPIRY

@@ -22,16 +22,16 @@ type Place = (Offset, u64);
 
 /// The chunks of one reader, by the place at which their batches end.
 #[derive(Debug, Default)]
-pub(crate) struct HeldChunks {
+pub(crate) struct ReaderChunks {
     /// The chunks that have read-ahead memory, and can stay between reads.
-    kept: BTreeMap<Place, Held>,
+    kept: BTreeMap<Place, ReaderChunk>,
     kept_bytes: u64,
     /// The other chunks of the current read. They use the fill budget, or were already in memory.
-    borrowed: BTreeMap<Place, Held>,
+    borrowed: BTreeMap<Place, ReaderChunk>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct ReaderChunk {
     segment: SegmentRef,
     part: Part,
     /// May lack the start of the chunk, if the reader has passed it.
@@ -41,7 +41,7 @@ struct Held {
     purpose: Purpose,
 }
 
-impl HeldChunks {
+impl ReaderChunks {
     /// Returns the size of the chunks that use read-ahead memory.
     pub(crate) fn kept_bytes(&self) -> u64 {
         self.kept_bytes
@@ -59,8 +59,8 @@ impl HeldChunks {
 
     /// Returns the segment and the position after the last kept chunk.
     pub(crate) fn end(&self) -> Option<(SegmentRef, u64)> {
-        let (place, held) = self.kept.last_key_value()?;
-        Some((held.segment.clone(), place.1))
+        let (place, chunk) = self.kept.last_key_value()?;
+        Some((chunk.segment.clone(), place.1))
     }
 
     /// Returns the chunk if the reader holds it.
@@ -68,15 +68,15 @@ impl HeldChunks {
         let place = end_of(segment, part);
         let mut both = [&self.kept, &self.borrowed]
             .into_iter()
-            .filter_map(|held| held.get(&place));
-        both.find(|held| held.segment.layout == segment.layout)
-            .map(|held| &held.handle)
+            .filter_map(|chunk| chunk.get(&place));
+        both.find(|chunk| chunk.segment.layout == segment.layout)
+            .map(|chunk| &chunk.handle)
     }
 
     /// Returns `true` if read-ahead has requested the chunk.
     pub(crate) fn is_prefetched(&self, segment: &SegmentRef, part: Part) -> bool {
-        let held = self.kept.get(&end_of(segment, part));
-        held.is_some_and(|held| held.purpose == Purpose::Prefetch)
+        let chunk = self.kept.get(&end_of(segment, part));
+        chunk.is_some_and(|chunk| chunk.purpose == Purpose::Prefetch)
     }
 
     /// Returns the chunk if the reader holds it, or can take it from the cache or another reader.
@@ -88,7 +88,7 @@ impl HeldChunks {
     ) -> Option<&ChunkHandle> {
         if self.get(segment, part).is_none() {
             let handle = fetcher.cache.find(&segment.layout.key(part))?;
-            self.borrow(Held::new(segment, part, handle, None));
+            self.borrow(ReaderChunk::new(segment, part, handle, None));
         }
         self.get(segment, part)
     }
@@ -119,7 +119,7 @@ impl HeldChunks {
             .iter()
             .all(|part| fetcher.cache.contains(&layout.key(*part)));
         let budget = fetcher.memory.fills(is_on_disk);
-        let memory = if self.borrowed.values().any(|held| held.memory.is_some()) {
+        let memory = if self.borrowed.values().any(|chunk| chunk.memory.is_some()) {
             // Reads that have a part of the budget could block each other, so they may exceed it.
             budget.acquire_or_overdraw(bytes)
         } else if let Some(memory) = cutoff.wait(budget.acquire(bytes)).await {
@@ -128,8 +128,8 @@ impl HeldChunks {
             return false;
         };
         let memory = std::iter::repeat(Some(Arc::new(memory)));
-        for held in request(fetcher, segment, &parts, memory, Purpose::Read) {
-            self.borrow(held);
+        for chunk in request(fetcher, segment, &parts, memory, Purpose::Read) {
+            self.borrow(chunk);
         }
         true
     }
@@ -150,8 +150,8 @@ impl HeldChunks {
             return false;
         };
         let memory = permits.into_iter().map(|permit| Some(Arc::new(permit)));
-        for held in request(fetcher, segment, parts, memory, purpose) {
-            self.keep(held);
+        for chunk in request(fetcher, segment, parts, memory, purpose) {
+            self.keep(chunk);
         }
         true
     }
@@ -178,10 +178,10 @@ impl HeldChunks {
             return;
         };
         let handle = ChunkHandle::Ready(Bytes::copy_from_slice(&chunk[chunk.len() - rest..]));
-        self.kept_bytes -= self.kept.remove(&place).map_or(0, |held| held.bytes);
-        self.borrow(Held {
+        self.kept_bytes -= self.kept.remove(&place).map_or(0, |chunk| chunk.bytes);
+        self.borrow(ReaderChunk {
             bytes: rest as u64,
-            ..Held::new(segment, part, handle, None)
+            ..ReaderChunk::new(segment, part, handle, None)
         });
     }
 
@@ -190,9 +190,9 @@ impl HeldChunks {
         while let Some(first) = self.borrowed.first_entry()
             && let Some(permit) = memory.try_keep(first.get().bytes)
         {
-            let held = first.remove();
+            let chunk = first.remove();
             let memory = Some(Arc::new(permit));
-            self.keep(Held { memory, ..held });
+            self.keep(ReaderChunk { memory, ..chunk });
         }
     }
 
@@ -202,34 +202,35 @@ impl HeldChunks {
 
     /// Releases the chunks that no budget counts.
     pub(crate) fn release_uncounted(&mut self) {
-        self.borrowed.retain(|_, held| held.memory.is_some());
+        self.borrowed.retain(|_, chunk| chunk.memory.is_some());
     }
 
     pub(crate) fn release_failed(&mut self) {
-        self.borrowed.retain(|_, held| !held.handle.has_failed());
-        self.kept.retain(|_, held| !held.handle.has_failed());
-        self.kept_bytes = self.kept.values().map(|held| held.bytes).sum();
+        self.borrowed.retain(|_, chunk| !chunk.handle.has_failed());
+        self.kept.retain(|_, chunk| !chunk.handle.has_failed());
+        self.kept_bytes = self.kept.values().map(|chunk| chunk.bytes).sum();
     }
 
     /// Releases the last kept chunk, and returns its size.
     pub(crate) fn release_last(&mut self) -> Option<u64> {
-        let (_, held) = self.kept.pop_last()?;
-        self.kept_bytes -= held.bytes;
-        Some(held.bytes)
+        let (_, chunk) = self.kept.pop_last()?;
+        self.kept_bytes -= chunk.bytes;
+        Some(chunk.bytes)
     }
 
-    fn keep(&mut self, held: Held) {
-        self.kept_bytes += held.bytes;
-        let replaced = self.kept.insert(end_of(&held.segment, held.part), held);
-        self.kept_bytes -= replaced.map_or(0, |held| held.bytes);
+    fn keep(&mut self, chunk: ReaderChunk) {
+        self.kept_bytes += chunk.bytes;
+        let replaced = self.kept.insert(end_of(&chunk.segment, chunk.part), chunk);
+        self.kept_bytes -= replaced.map_or(0, |chunk| chunk.bytes);
     }
 
-    fn borrow(&mut self, held: Held) {
-        self.borrowed.insert(end_of(&held.segment, held.part), held);
+    fn borrow(&mut self, chunk: ReaderChunk) {
+        self.borrowed
+            .insert(end_of(&chunk.segment, chunk.part), chunk);
     }
 }
 
-impl Held {
+impl ReaderChunk {
     fn new(segment: &SegmentRef, part: Part, handle: ChunkHandle, memory: Reserved) -> Self {
         Self {
             segment: segment.clone(),
@@ -248,14 +249,14 @@ fn request(
     parts: &[Part],
     memory: impl Iterator<Item = Reserved>,
     purpose: Purpose,
-) -> Vec<Held> {
+) -> Vec<ReaderChunk> {
     let parts: Vec<_> = parts.iter().copied().zip(memory).collect();
     let handles = fetcher.request(segment, &parts, purpose);
-    let held = |((part, memory), handle)| Held {
+    let chunk = |((part, memory), handle)| ReaderChunk {
         purpose,
-        ..Held::new(segment, part, handle, memory)
+        ..ReaderChunk::new(segment, part, handle, memory)
     };
-    parts.into_iter().zip(handles).map(held).collect()
+    parts.into_iter().zip(handles).map(chunk).collect()
 }
 
 fn end_of(segment: &SegmentRef, part: Part) -> Place {

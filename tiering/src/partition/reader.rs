@@ -1,18 +1,24 @@
-//! Reads batches from a partition's cold tier. Rules: F-4, F-64, F-66.
+//! Reads batches from a partition's cold tier, and looks up timestamps and aborted transactions.
+//! Rules: F-4, F-64, F-66.
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use strandline_log::TimestampedOffset;
 use strandline_types::Offset;
 
-use super::RemotePartition;
+use super::chain::PartitionChain;
 use crate::error::TieringError;
 use crate::manifest::ManifestView;
 use crate::read::collector::{Collector, RemoteRead};
 use crate::read::cutoff::Cutoff;
-use crate::read::read_ahead::{ActiveRead, ReadEnd, Stream};
+use crate::read::fetcher::Fetcher;
+use crate::read::lookup;
+use crate::read::read_ahead::{ActiveRead, PartitionReaders, ReadEnd, Stream};
 use crate::read::reader::SegmentReader;
 use crate::read::seek::Target;
 use crate::read::segment::SegmentRef;
+use crate::segment_object::AbortedTransaction;
 
 /// Batches that are ready for a response. If they are dropped instead of taken, their reader keeps
 /// the downloads for the next read at the same offset.
@@ -48,7 +54,29 @@ impl PreparedRead {
     }
 }
 
-impl RemotePartition {
+/// Serves fetches and offset lookups from a partition's cold tier.
+#[derive(Debug)]
+pub struct RemoteLogReader {
+    chain: Arc<PartitionChain>,
+    /// Fetches the chunks and indexes of segment objects, through the broker's caches.
+    fetcher: Arc<Fetcher>,
+    /// The position and the read-ahead of each sequential reader.
+    readers: Arc<PartitionReaders>,
+}
+
+impl RemoteLogReader {
+    pub(super) fn new(
+        chain: Arc<PartitionChain>,
+        fetcher: Arc<Fetcher>,
+        readers: Arc<PartitionReaders>,
+    ) -> Self {
+        Self {
+            chain,
+            fetcher,
+            readers,
+        }
+    }
+
     /// Reads up to `max_bytes` of whole batches, starting with the batch that contains `offset`.
     /// With `min_one`, the first batch is returned even if it is larger. The result is empty if the
     /// first batch does not fit or no batch follows `offset`.
@@ -65,21 +93,26 @@ impl RemotePartition {
             .await
     }
 
-    /// Like [`RemotePartition::read`], but returns no batch that starts after `offsets`.
+    /// Like [`RemoteLogReader::read`], but returns no batch that starts after `offsets`.
     pub async fn read_range(
         &self,
         offsets: Range<Offset>,
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, TieringError> {
+        let metrics = &self.fetcher.metrics;
+        metrics.cold_reads.inc();
         let cutoff = Cutoff::default();
         let read = self
-            .prepare_read(offsets, max_bytes, min_one, &cutoff)
-            .await?;
-        read.map(PreparedRead::take).ok_or(TieringError::Cancelled)
+            .read_batches(offsets, max_bytes, min_one, &cutoff)
+            .await;
+        if read.is_err() {
+            metrics.cold_read_errors.inc();
+        }
+        read.map(PreparedRead::take)
     }
 
-    /// Like [`RemotePartition::read_range`], for a caller that may not be able to use the batches.
+    /// Like [`RemoteLogReader::read_range`], for a caller that may not be able to use the batches.
     /// Returns `None` if the `cutoff` comes before the read has a batch.
     pub async fn prepare_read(
         &self,
@@ -88,7 +121,7 @@ impl RemotePartition {
         min_one: bool,
         cutoff: &Cutoff,
     ) -> Result<Option<PreparedRead>, TieringError> {
-        let metrics = &self.shared.fetcher.metrics;
+        let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
         match self.read_batches(offsets, max_bytes, min_one, cutoff).await {
             Ok(read) => Ok(Some(read)),
@@ -100,6 +133,63 @@ impl RemotePartition {
         }
     }
 
+    /// Returns the first record at or after offset `from` with a timestamp at or above `timestamp`.
+    /// On `None`, the caller must search the local log (O-5, S-16).
+    pub async fn offset_for_timestamp(
+        &self,
+        timestamp: i64,
+        from: Offset,
+    ) -> Result<Option<TimestampedOffset>, TieringError> {
+        let view = self.chain.view();
+        let from = from.max(view.log_start_offset());
+        lookup::offset_for_timestamp(&self.fetcher, self.chain.keys(), &view, timestamp, from).await
+    }
+
+    /// Returns the first record with the greatest timestamp, ignoring offsets below `from` (O-9).
+    pub async fn max_timestamp(
+        &self,
+        from: Offset,
+    ) -> Result<Option<TimestampedOffset>, TieringError> {
+        let view = self.chain.view();
+        let from = from.max(view.log_start_offset());
+        lookup::max_timestamp(&self.fetcher, self.chain.keys(), &view, from).await
+    }
+
+    /// Returns the aborted transactions that overlap `from..upper`, sorted by first offset. The
+    /// flag is `true` if the list is complete without searching the local log (F-31…F-34).
+    pub async fn aborted_transactions(
+        &self,
+        from: Offset,
+        upper: Offset,
+    ) -> Result<(Vec<AbortedTransaction>, bool), TieringError> {
+        let view = self.chain.view();
+        // The aborted transactions of expired segments are unknown. A partial list would make their
+        // records look committed.
+        if from < view.log_start_offset() {
+            return Err(TieringError::OutOfRange {
+                offset: from,
+                log_start_offset: view.log_start_offset(),
+                end_offset: view.end_offset().unwrap_or(view.log_start_offset()),
+            });
+        }
+        let mut found = Vec::new();
+        let mut complete = false;
+        let mut next = from;
+        while !complete && let Some(entry) = view.segment_with_aborted(next).await? {
+            next = entry.next_offset();
+            let segment = self.fetcher.segment(self.chain.keys(), entry);
+            let outline = self.fetcher.outline(&segment).await?;
+            for transaction in &outline.aborted {
+                if transaction.last_offset >= from && transaction.first_offset < upper {
+                    found.push(*transaction);
+                }
+                complete |= transaction.last_stable_offset >= upper;
+            }
+        }
+        found.sort_by_key(|transaction| transaction.first_offset);
+        Ok((found, complete))
+    }
+
     async fn read_batches(
         &self,
         offsets: Range<Offset>,
@@ -108,9 +198,9 @@ impl RemotePartition {
         cutoff: &Cutoff,
     ) -> Result<PreparedRead, TieringError> {
         let offset = offsets.start;
-        let view = self.view();
-        let end_offset = self.check_range(&view, offset)?;
-        let fetcher = &self.shared.fetcher;
+        let view = self.chain.view();
+        let end_offset = check_range(&view, offset)?;
+        let fetcher = &self.fetcher;
         let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);
         let mut active = self.readers.begin(offset);
         let stream = &mut active.stream;
@@ -118,11 +208,12 @@ impl RemotePartition {
         let mut next = view.segment_for_offset(offset).await?;
         while let Some(entry) = next {
             let after = entry.next_offset();
-            let segment = fetcher.segment(&self.keys, entry);
+            let segment = fetcher.segment(self.chain.keys(), entry);
             let start = self
-                .start(&segment, offset, collector.wanted(), stream)
+                .start_position(&segment, offset, collector.wanted(), stream)
                 .await?;
-            let mut reader = SegmentReader::new(fetcher, &segment, &mut stream.held, cutoff, start);
+            let mut reader =
+                SegmentReader::new(fetcher, &segment, &mut stream.chunks, cutoff, start);
             // Return the batches read so far instead of waiting for the next segment. With many
             // small segments the waits would add up, and a fetch that times out would get nothing
             // (F-60). The read still waits for a sealed list.
@@ -135,7 +226,7 @@ impl RemotePartition {
             // error.
             match failed {
                 Some(error) if collector.read.size_in_bytes == 0 => {
-                    stream.held.release_failed();
+                    stream.chunks.release_failed();
                     return Err(error);
                 }
                 Some(_) => break,
@@ -167,20 +258,9 @@ impl RemotePartition {
         Ok(PreparedRead { read, active, end })
     }
 
-    fn check_range(&self, view: &ManifestView, offset: Offset) -> Result<Offset, TieringError> {
-        let log_start_offset = view.log_start_offset();
-        let end_offset = view.end_offset().unwrap_or(log_start_offset);
-        if offset < log_start_offset || offset >= end_offset {
-            return Err(TieringError::OutOfRange {
-                offset,
-                log_start_offset,
-                end_offset,
-            });
-        }
-        Ok(end_offset)
-    }
-
-    async fn start(
+    /// Returns the position in the segment from which a read of `offset` scans. It fetches the
+    /// offset index only if the reader does not know the position.
+    async fn start_position(
         &self,
         segment: &SegmentRef,
         offset: Offset,
@@ -193,9 +273,23 @@ impl RemotePartition {
         if let Some(position) = stream.position_in(segment) {
             return Ok(position);
         }
-        let fetcher = &self.shared.fetcher;
+        let fetcher = &self.fetcher;
         fetcher
-            .seek(segment, Target::Offset(offset), bytes, &mut stream.held)
+            .seek(segment, Target::Offset(offset), bytes, &mut stream.chunks)
             .await
     }
+}
+
+/// Returns the end offset, if `offset` is in the cold tier.
+fn check_range(view: &ManifestView, offset: Offset) -> Result<Offset, TieringError> {
+    let log_start_offset = view.log_start_offset();
+    let end_offset = view.end_offset().unwrap_or(log_start_offset);
+    if offset < log_start_offset || offset >= end_offset {
+        return Err(TieringError::OutOfRange {
+            offset,
+            log_start_offset,
+            end_offset,
+        });
+    }
+    Ok(end_offset)
 }
