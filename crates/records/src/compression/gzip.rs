@@ -3,7 +3,7 @@
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::Buffer;
+use crate::compression::buffer::Buffer;
 use crate::compression::decoding::{CodecError, read_piece};
 
 pub(super) struct Decoder<'a>(MultiGzDecoder<&'a [u8]>);

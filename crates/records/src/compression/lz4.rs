@@ -13,7 +13,7 @@ use lz4_flex::block::{decompress_into, decompress_into_with_dict};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use twox_hash::XxHash32;
 
-use super::Buffer;
+use crate::compression::buffer::Buffer;
 use crate::compression::decoding::{CodecError, corrupt};
 
 const MAGIC: [u8; 4] = 0x184D_2204_u32.to_le_bytes();

@@ -4,7 +4,7 @@
 
 use std::io;
 
-use super::Buffer;
+use crate::compression::buffer::Buffer;
 use crate::compression::decoding::{CodecError, corrupt};
 
 /// The first bytes of a xerial stream. A raw block cannot be mistaken for one: read as raw Snappy,

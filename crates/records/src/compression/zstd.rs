@@ -7,7 +7,7 @@ use zstd::stream::raw::{InBuffer, Operation, OutBuffer, WriteBuf};
 use zstd::stream::zio::Reader;
 use zstd::zstd_safe::{DCtx, ResetDirective, get_error_name};
 
-use super::Buffer;
+use crate::compression::buffer::Buffer;
 use crate::compression::decoding::{CodecError, corrupt, read_piece};
 
 /// Kafka's default of `compression.zstd.level`.

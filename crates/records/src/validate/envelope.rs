@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use strandline_types::TimestampType;
 
-use super::{RejectKind, RejectedBatch};
+use super::reject::{RejectKind, RejectedBatch};
 use crate::batch::{Batch, BatchHeader};
 use crate::codec::Compression;
 use crate::validate::options::ValidateOptions;

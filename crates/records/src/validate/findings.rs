@@ -2,7 +2,7 @@
 
 use strandline_types::{NO_TIMESTAMP, TimestampType};
 
-use super::{RejectKind, RejectedBatch};
+use super::reject::{RejectKind, RejectedBatch};
 use crate::batch::BatchHeader;
 use crate::validate::options::ValidateOptions;
 use crate::walk::RecordHead;

@@ -7,8 +7,9 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
+use super::envelope;
 use super::findings::Findings;
-use super::{RejectedBatch, envelope};
+use super::reject::RejectedBatch;
 use crate::batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader};
 use crate::codec::Compression;
 use crate::compression::Encoder;

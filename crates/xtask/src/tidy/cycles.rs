@@ -1,6 +1,7 @@
 //! Finds import cycles. Files that import each other can only be understood together.
 //!
-//! An import counts for the file that defines the item. A file that only re-exports it is skipped.
+//! An import counts for the file that defines the item, and for each file with code of its own that
+//! re-exports it on the way. A file with only modules and re-exports is skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -11,6 +12,11 @@ use crate::tidy::finding::Finding;
 /// The one import that may close a cycle, as directory, importer and imported module. A log and its
 /// directory hold each other at run time. Separating the types would add a dynamic call to appends.
 const EXCEPTION: (&str, &str, &str) = ("crates/log/src", "log", "dir");
+
+/// The words that begin an item other than a module or an import.
+const ITEM_KEYWORDS: [&str; 8] = [
+    "const", "enum", "fn", "impl", "static", "struct", "trait", "type",
+];
 
 /// The imports of each module. Keys are module paths within the crate, such as `api::fetch`.
 type Imports = BTreeMap<String, BTreeSet<String>>;
@@ -66,7 +72,10 @@ impl Modules {
 
     fn imports(&self) -> Imports {
         let of = |(module, paths): (&String, &Paths)| {
-            let found = paths.used.iter().filter_map(|it| self.resolve(module, it));
+            let found = paths
+                .used
+                .iter()
+                .flat_map(|path| self.dependencies(module, path));
             (
                 module.clone(),
                 found.filter(|other| other != module).collect(),
@@ -75,8 +84,26 @@ impl Modules {
         self.0.iter().map(of).collect()
     }
 
-    /// Returns the module of this crate that defines the item at `path`, if there is one.
-    fn resolve(&self, from: &str, path: &str) -> Option<String> {
+    /// Returns the modules of this crate on which an import of `path` depends.
+    fn dependencies(&self, from: &str, path: &str) -> Vec<String> {
+        let Some((module, item)) = self.resolve(from, path) else {
+            return Vec::new();
+        };
+        let Some(paths) = self.0.get(&module) else {
+            return Vec::new();
+        };
+        let Some(original) = item.and_then(|item| paths.exported.get(item)) else {
+            return vec![module];
+        };
+        let mut found = self.dependencies(&module, original);
+        if paths.has_code {
+            found.push(module);
+        }
+        found
+    }
+
+    /// Returns the last module of this crate in `path`, if there is one, and the item after it.
+    fn resolve<'p>(&self, from: &str, path: &'p str) -> Option<(String, Option<&'p str>)> {
         let mut base: Vec<&str> = from.split("::").filter(|it| *it != "crate").collect();
         let mut parts = path.split("::").peekable();
         match *parts.peek()? {
@@ -101,11 +128,7 @@ impl Modules {
         } else {
             base.join("::")
         };
-        let exported = &self.0.get(&module)?.exported;
-        match parts.next().and_then(|item| exported.get(item)) {
-            Some(original) => self.resolve(&module, original),
-            None => Some(module),
-        }
+        Some((module, parts.next()))
     }
 
     fn has_child(&self, parent: &[&str], child: &str) -> bool {
@@ -119,6 +142,8 @@ struct Paths {
     used: Vec<String>,
     /// The re-exported paths, by their last part.
     exported: BTreeMap<String, String>,
+    /// Whether the file defines an item other than a module.
+    has_code: bool,
 }
 
 impl Paths {
@@ -151,6 +176,7 @@ impl Paths {
         }
         let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
         let words: BTreeSet<&str> = body.split(|c| !is_in_path(c)).collect();
+        paths.has_code = ITEM_KEYWORDS.iter().any(|keyword| words.contains(keyword));
         for path in exported {
             let name = path.rsplit("::").next().unwrap_or("");
             if words.iter().any(|it| it.split(':').next() == Some(name)) {
@@ -249,6 +275,19 @@ mod tests {
         assert!(findings(&[("a", "pub use c::{\n    C,\n};"), child]).is_empty());
         let uses_it = ("a", "pub use c::C;\nstruct A(C);");
         assert_eq!(findings(&[uses_it, child]).len(), 1);
+    }
+
+    #[test]
+    fn a_re_export_depends_on_its_file_if_that_has_code() {
+        let user = ("a", "use crate::b::C;\npub struct A(C);");
+        let child = ("b/c", "pub struct C;");
+        let with_code = ("b", "use crate::a::A;\npub use c::C;\nimpl A {}");
+        let found = findings(&[user, with_code, child]);
+        assert_eq!(found, ["is in an import cycle: a → b"]);
+        let direct = ("a", "use crate::b::c::C;\npub struct A(C);");
+        assert!(findings(&[direct, with_code, child]).is_empty());
+        let without_code = ("b", "use crate::a::A;\npub use c::C;");
+        assert!(findings(&[user, without_code, child]).is_empty());
     }
 
     #[test]
