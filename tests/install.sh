@@ -2,7 +2,7 @@
 # Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node, micromamba and apt; run as root.
 # Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
 # each step is skipped if the checksum of its input files is unchanged.
-#   install.sh           everything
+#   install.sh           everything that CI needs; the long tests install the rest themselves
 #   install.sh --plan    only says what it would install, and checks that it can
 #   install.sh --python  only the Python environment, which has the S3 server and DuckDB
 #   install.sh --life    only what the life test needs
@@ -12,6 +12,8 @@
 #   install.sh --tables  only Iceberg's catalogue and the schema registry
 #   install.sh --spark   only Spark, which the long tests of tables need
 #   install.sh --debezium  only Debezium and PostgreSQL, which a long test of tables needs
+#   install.sh --connect  only Kafka Connect and MirrorMaker, which long tests need
+#   install.sh --sarama  only the client Sarama, which long tests need
 #   install.sh --flink   only Flink, which a long test of transactions needs
 #   install.sh --sources  only the older Kafkas, which the long tests of the import need
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
@@ -170,8 +172,13 @@ install_flink() {
 
 install_go() {
   mkdir -p "$tools/bin"
-  (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
+  (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" .)
   (cd "$tests/clients/go" && go build -o "$tools/bin/bench-queue" ./queue)
+}
+
+install_sarama() {
+  mkdir -p "$tools/bin"
+  (cd "$tests/clients/go" && go build -o "$tools/bin/sarama-client" ./sarama)
 }
 
 install_bench() {
@@ -227,6 +234,16 @@ if [ "${1:-}" = --sources ]; then
   step sources "$tests"/kafka/{sources.xml,SlowTieredStorage.java}
   exit
 fi
+if [ "${1:-}" = --connect ]; then
+  mkdir -p "$tools" && exec 9>"$tools/.lock-connect" && flock 9
+  step kafka_connect "$tests/kafka/pom.xml"
+  exit
+fi
+if [ "${1:-}" = --sarama ]; then
+  mkdir -p "$tools" && exec 9>"$tools/.lock-sarama" && flock 9
+  step sarama "$tests"/clients/go/sarama/*.go "$tests/clients/go/go.sum"
+  exit
+fi
 if [ "${1:-}" = --flink ]; then
   mkdir -p "$tools" && exec 9>"$tools/.lock-flink" && flock 9
   step flink "$tests"/flink/{pom.xml,ExactCopy.java}
@@ -252,7 +269,7 @@ The system tests install these, unless they are already there:
   into $tools:
     from PyPI: pytest, linters, Playwright, Kafka clients, S3 servers and table readers (tests/requirements.txt)
     from Maven Central: Apache Kafka and its tools, Apache Iceberg's catalogue, and Apicurio Registry
-    from the Go proxy: franz-go and Sarama
+    from the Go proxy: franz-go
     from npm: Azurite, kafkajs (into tests/clients/node), and the console's tools (into crates/console/web)
     from Debian: Prometheus
     from conda-forge: MinIO, cargo-deny, Helm, docker-compose and actionlint
@@ -282,7 +299,6 @@ step azurite "$tests/azurite/package-lock.json" &
 azurite=$!
 step kafka "$tests/kafka/pom.xml"
 step kafka_classes "$tests/kafka/pom.xml"
-step kafka_connect "$tests/kafka/pom.xml"
 if [ "${1:-}" = --tiered ]; then step kafka_tiered "$tests/kafka/pom.xml"; fi
 step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java
 provide_tables
@@ -292,7 +308,7 @@ provide_console
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/lib/clock.c"
-step go "$tests"/clients/go/*.go "$tests"/clients/go/{queue,sarama}/*.go "$tests/clients/go/go.sum"
+step go "$tests"/clients/go/*.go "$tests"/clients/go/queue/*.go "$tests/clients/go/go.sum"
 provide_minio
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then

@@ -41,7 +41,8 @@ mkdir -p "$dir/logs" "$dir/remote"
   if [ -n "${KAFKA_EXTRA:-}" ]; then printf '%s\n' "$KAFKA_EXTRA"; fi
 } | sed "s#@DIR@#$dir#g; s#@PORT@#$port#g; s#@CONTROLLER@#$CONTROLLER_PORT#g" >"$dir/server.properties"
 if [ ! -e "$dir/logs/meta.properties" ]; then
-  java "${common[@]}" "$(class_of StorageTool)" format \
-    -t "${KAFKA_CLUSTER_ID:-$(java "${common[@]}" "$(class_of StorageTool)" random-uuid)}" -c "$dir/server.properties" >/dev/null
+  # This saves a JVM for `random-uuid`. An id is 16 bytes in base64, and must not start with a dash.
+  id=${KAFKA_CLUSTER_ID:-$({ printf k; head -c 15 /dev/urandom; } | basenc --base64url | tr -d =)}
+  java "${common[@]}" "$(class_of StorageTool)" format -t "$id" -c "$dir/server.properties" >/dev/null
 fi
 exec java "-Xmx${KAFKA_HEAP:-512m}" "${server[@]}" "${paths[@]}" kafka.Kafka "$dir/server.properties"

@@ -30,7 +30,8 @@ class Database:
 
 @contextlib.contextmanager
 def postgres() -> Iterator[Database]:
-    subprocess.run(["bash", ROOT / "tests/install.sh", "--debezium"], check=True)
+    for option in ("--connect", "--debezium"):
+        subprocess.run(["bash", ROOT / "tests/install.sh", option], check=True)
     programs, [port] = max(Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent, free_ports(1)
     user = "postgres" if os.geteuid() == 0 else None
     with tempfile.TemporaryDirectory(prefix="strandline-postgres-") as folder:

@@ -26,6 +26,7 @@ def command(*jvm_options: str) -> list[str]:
 @contextlib.contextmanager
 def running(line: Sequence[str], folder: Path) -> Iterator[subprocess.Popen[bytes]]:
     """Runs a command in `folder` until the block ends. Prints the end of its output after a failure."""
+    subprocess.run(["bash", ROOT / "tests/install.sh", "--connect"], check=True)
     path = folder / "mirror-maker.log"
     with path.open("wb") as log:
         process = subprocess.Popen(

@@ -1,5 +1,6 @@
 """Presents the scripts of suite_list.py to pytest. Each script is a file with one test for each of its suites."""
 
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -65,6 +66,10 @@ class SuiteRun(pytest.Item):
         return self.suite.unsupported.get(options.broker) or (
             self.suite.unsupported.get(FEW_REPLICAS) if has_few_replicas else None
         )
+
+    def setup(self) -> None:
+        if self.suite.installs:
+            subprocess.run(["bash", self.config.rootpath / "tests/install.sh", self.suite.installs], check=True)
 
     def runtest(self) -> None:
         options = self.config.option

@@ -21,6 +21,8 @@ class Suite:
     """Whether --long runs the suite a second time, on three brokers."""
     brief: str = ""
     """More arguments, which shorten the suite without --long."""
+    installs: str = ""
+    """The option of tests/install.sh for a tool that CI lacks."""
     prints_checks: bool = True
     """Whether the script prints the lines of checks.py. Otherwise only its exit code counts."""
 
@@ -56,7 +58,7 @@ SUITES = [
     Suite("kafka-tools", "clients/kafka_tools/suite.py", 600, long=True),
     Suite("dump-log", "stories/dump_log.py", 240, ALL_LOGS, long=True),
     Suite("compaction", "stories/compaction.py", 400, NOTHING_COLD | ALL_LOGS),
-    Suite("connect", "stories/connect.py", 500, NOTHING_COLD, long=True),
+    Suite("connect", "stories/connect.py", 500, NOTHING_COLD, long=True, installs="--connect"),
     Suite("flights-minio", "stories/flights.py --store minio", 400, OWN_BROKERS),
     Suite("flights-gcs", "stories/flights.py --store gcs", 400, OWN_BROKERS),
     Suite("flights-azure", "stories/flights.py --store azure", 400, OWN_BROKERS),
@@ -93,7 +95,7 @@ SUITES = [
     Suite("install", "stories/install.py", 600, OWN_BROKERS),
     Suite("kill-loop", "stories/kill_loop.py --kills 10", 400, repeats=True, long=True),
     Suite("rebalance", "stories/rebalance.py", 240, long=True),
-    Suite("consumer-groups", "stories/consumer_groups.py", 600, OWN_BROKERS, long=True),
+    Suite("consumer-groups", "stories/consumer_groups.py", 600, OWN_BROKERS, long=True, installs="--sarama"),
     Suite("compare-admin", "stories/compare_admin.py", 240, OWN_BROKERS),
     Suite("everyday", "stories/everyday.py", 300, repeats=True),
     Suite("tls", "stories/tls.py", 240, OWN_BROKERS),

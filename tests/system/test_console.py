@@ -19,6 +19,9 @@ from share_queue import Queue
 from share_session import Ack
 from strandline import Strandline
 
+# One worker runs the file, so that Chromium and the shared cluster start once.
+pytestmark = pytest.mark.xdist_group("chromium")
+
 MARKUP = "<img src=x onerror=alert(1)>"
 KEY, VALUE, TIER = 4, 5, 7
 

@@ -44,6 +44,9 @@ from import_steps import (
 from operated import COLD, DAY_MS, LIMIT_S, eventually, numbered, succeeded
 from share_group import ShareGroup
 
+# One worker runs the file, so that Kafka starts once.
+pytestmark = pytest.mark.xdist_group("kafka")
+
 MONTHS = 90 * DAY_MS
 HIGH_OFFSET = (1 << 32) + 1000
 BRIEFLY = ("--quiet-period", "200ms", "--timeout", 2)

@@ -7,6 +7,7 @@ import json
 import subprocess
 
 import pytest
+from broker import ROOT
 from clients import COMMANDS, SARAMA, Client
 
 import ledger
@@ -63,6 +64,7 @@ def test_every_client_reads_joined_batches(operate, tmp_path):
             found += ledger.read(tmp_path / name)
         ledger.compare(found, sent, name)
     assert wire.list_offset(site.bootstrap, "joined", 0, ledger.timestamp(77)) == 77
+    subprocess.run(["bash", ROOT / "tests/install.sh", "--sarama"], check=True)
     command = [*SARAMA, site.bootstrap, "follow", "joined", "sarama"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as sarama:
         offsets = (int(line.split()[2]) for line in sarama.stdout if line.startswith("read"))
