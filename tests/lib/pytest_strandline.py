@@ -3,9 +3,11 @@
 pytest.ini loads it. With a conftest.py in tests/, pytest would import tests/cluster.py in place of tests/lib/cluster.py.
 """
 
+import ctypes
 import os
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 from collections.abc import Generator, Sequence
@@ -16,8 +18,11 @@ import pytest
 from script_collection import Script, is_script
 from strandline import binary
 
-# `broker.free_ports` has this many separate port ranges.
-MAX_WORKERS = 5
+# `broker.free_ports` has this many separate port ranges. More workers need a network namespace each.
+PORT_RANGES = 5
+# The tests of CI mostly wait for timeouts and intervals, so it takes this many to keep two processors busy.
+CI_WORKERS = 9
+CLONE_NEWNET = 0x4000_0000
 WATERMARK_PERCENT = 97
 
 
@@ -37,13 +42,29 @@ def pytest_configure(config: pytest.Config) -> None:
     sys.dont_write_bytecode = False
     if worker := os.environ.get("PYTEST_XDIST_WORKER"):
         os.environ["STRANDLINE_TEST_LANE"] = worker.removeprefix("gw")
+        if int(os.environ["PYTEST_XDIST_WORKER_COUNT"]) > PORT_RANGES:
+            enter_own_network()
     elif not (config.option.collectonly or config.option.help):
-        check_machine(config.option.numprocesses or 0)
+        check_machine()
 
 
-def check_machine(workers: int) -> None:
-    if workers > MAX_WORKERS:
-        raise pytest.UsageError(f"the tests have ports for at most {MAX_WORKERS} workers")
+@pytest.hookimpl(tryfirst=True)
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Any other selection than CI's may have long tests. They need more processor time, and the network for their downloads."""
+    options = config.option
+    is_chosen = options.long or options.manual or options.keyword or options.markexpr or options.file_or_dir
+    return PORT_RANGES if is_chosen or options.broker != "strandline" else CI_WORKERS
+
+
+def enter_own_network() -> None:
+    """Moves this thread, and all that it starts later, to a new network namespace with only a loopback interface."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
+        cause = os.strerror(ctypes.get_errno())
+        raise pytest.UsageError(f"cannot create a network namespace ({cause}): run as root, or with -n {PORT_RANGES}")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+
+
+def check_machine() -> None:
     try:
         os.environ["STRANDLINE_BIN"] = os.path.abspath(binary())
     except SystemExit as error:
