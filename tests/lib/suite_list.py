@@ -16,7 +16,7 @@ class Suite:
     manual: bool = False
     """Whether the suite runs only with --manual, or if it is named."""
     reason: str = ""
-    """Why the suite is long or manual."""
+    """Why the suite is long or manual, or why CI does not need what `brief` leaves out."""
     repeats: bool = False
     """Whether --long runs the suite a second time, on three brokers."""
     brief: str = ""
@@ -75,7 +75,14 @@ SUITES = [
     Suite("rack-reads", "stories/rack_reads.py", 240, OWN_BROKERS),
     Suite("health", "stories/health.py", 400, OWN_BROKERS),
     Suite("monitoring", "stories/monitoring.py", 400, OWN_BROKERS),
-    Suite("fault-histories", "stories/fault_histories.py --seed 139", 900, OWN_BROKERS),
+    Suite(
+        "fault-histories",
+        "stories/fault_histories.py --seed 139",
+        900,
+        OWN_BROKERS,
+        brief="--count 1",
+        reason="rare: the further seeds are other combinations of overlapping faults",
+    ),
     Suite("cluster-flights-seaweedfs", "stories/cluster_flights.py --mib 480 --kills 5", 900, OWN_BROKERS, long=True),
     Suite("cluster-flights-faulty", "stories/cluster_flights.py --faulty --small", 900, OWN_BROKERS, long=True),
     Suite("cluster-flights-moto", "stories/cluster_flights.py --store moto --small", 500, OWN_BROKERS, long=True),
@@ -90,7 +97,14 @@ SUITES = [
     Suite("tables-flights", "stories/tables_flights.py --days 7", 500, OWN_BROKERS, long=True),
     Suite("tables-catalog-faults", "stories/tables_iceberg.py --faults", 500, OWN_BROKERS),
     Suite("tables-iceberg", "stories/tables_iceberg.py", 500, OWN_BROKERS),
-    Suite("store-outage", "stories/store_outage.py", 900, OWN_BROKERS),
+    Suite(
+        "store-outage",
+        "stories/store_outage.py",
+        900,
+        OWN_BROKERS,
+        brief=" ".join(f"--only {part}" for part in ("refuse", "drop", "stuck", "turned_off", "order", "lookups", "stop")),
+        reason="the part `slow` repeats `stuck` with another error",
+    ),
     Suite("bad-input-bucket", "stories/bad_input_bucket.py", 500, OWN_BROKERS),
     Suite("install", "stories/install.py", 600, OWN_BROKERS),
     Suite("kill-loop", "stories/kill_loop.py --kills 10", 400, repeats=True, long=True),

@@ -36,6 +36,7 @@ def test_busy_partitions_are_uploaded_once_and_a_rebuild_has_them(store, operate
     assert topic.replay() == topic.acknowledged
 
 
+@pytest.mark.long(reason="rare: denied uploads, and the loss of all disks")
 @pytest.mark.expected_lines(*EXPECTED_WITHOUT_THE_STORE)
 def test_the_cut_has_the_records_that_tiering_fails_to_upload(store, operate):
     site = operate(1, {**store.settings(), INTERVAL: 1000}).start()

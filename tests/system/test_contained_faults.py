@@ -130,6 +130,7 @@ def is_refused(site, topic, size):
         return wire.produce(connection, topic, 0, batch_of([(None, os.urandom(size))]))[0] != 0
 
 
+@pytest.mark.long(reason="rare: a runaway transaction, and followers with smaller disks")
 def test_a_transaction_cannot_fill_the_smaller_disks_of_followers(operate, stack):
     site, disks = on_small_disks(operate, stack, 256, 64, 64)
     site.create("events", SMALL_SEGMENTS | {"min.insync.replicas": 2})
@@ -146,6 +147,7 @@ def test_a_transaction_cannot_fill_the_smaller_disks_of_followers(operate, stack
     site.write("events", numbered("after"))
 
 
+@pytest.mark.long(reason="rare: two full disks")
 def test_offsets_are_committed_while_the_disks_of_both_followers_are_full(operate, stack):
     site, disks = on_small_disks(operate, stack, 256, 64, 64)
     site.alter(None, {"min.insync.replicas": 2})
@@ -214,6 +216,7 @@ def test_a_shortened_time_index_does_not_expire_new_records(operate):
     assert site.read("local") == written
 
 
+@pytest.mark.long(reason="rare: two stalled transactions, and a disk that is nearly full")
 def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):
     (site, _), producers = on_small_disks(operate, stack, 64), {}
     for topic in "ab":
@@ -227,6 +230,7 @@ def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):
     assert [it.flush(10) for it in producers.values()] == [0, 0]
 
 
+@pytest.mark.long(reason="rare: a runaway transaction, a full disk and a flood of transactional ids")
 @pytest.mark.expected_lines("could not store a transaction")
 def test_new_transactions_leave_room_for_an_abort(operate, stack):
     site, [disk] = on_small_disks(operate, stack, 64)

@@ -52,7 +52,14 @@ def fill_both_tiers(site, topics):
     return written
 
 
-@pytest.mark.parametrize("state", ["running", "stopped", "killed"])
+@pytest.mark.parametrize(
+    "state",
+    [
+        "running",
+        pytest.param("stopped", marks=pytest.mark.long(reason="repeats [running] across a restart")),
+        pytest.param("killed", marks=pytest.mark.long(reason="rare: a kill, and damaged files")),
+    ],
+)
 def test_a_damaged_file_heals_from_the_other_replicas(operate, state):
     site = operate(3, NO_CUTS).start()
     written = fill(site, FILES)

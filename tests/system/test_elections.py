@@ -42,7 +42,15 @@ def assert_the_old_leader_serves_the_same(site):
     assert site.read("t") == served
 
 
-@pytest.mark.parametrize(("settings", "start"), [({}, 40), ({}, 60), (LOCAL, 40)], ids=["tiered", "empty", "local"])
+@pytest.mark.parametrize(
+    ("settings", "start"),
+    [
+        ({}, 40),
+        pytest.param({}, 60, marks=pytest.mark.long(reason="rare: an absent follower, and the loss of the leader")),
+        pytest.param(LOCAL, 40, marks=pytest.mark.long(reason="rare: an absent follower, and the loss of the leader")),
+    ],
+    ids=["tiered", "empty", "local"],
+)
 def test_a_trimmed_replica_gets_the_records_that_reuse_its_offsets(site, settings, start):
     create(site, settings)
     site.stop(2)
@@ -81,6 +89,7 @@ def diverge_below_the_leaders_start(site, lost):
     assert not site.delete_records("t", max(site.write("t", numbered("trimmed", 2))) + 1)
 
 
+@pytest.mark.long(reason="rare: an absent follower, and the loss of the leader during a transaction")
 @pytest.mark.parametrize("lost", [2, 10], ids=["ends-at-the-start", "ends-later"])
 def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site, lost):
     diverge_below_the_leaders_start(site, lost)

@@ -38,6 +38,7 @@ def test_the_run_fails(tmp_path, body, said):
     (tmp_path / "test_it.py").write_text(f"import pytest, scripts\ndef test_it():\n    {body}\n")
     env = {**os.environ, "PYTHONPATH": f"{ROOT}/tests/lib"}
     command = [sys.executable, "-m", "pytest", "-p", "pytest_strandline", "-n", "1", "--timeout", "3"]
+    command += ["-p", "no:schemathesis", "-p", "no:hypothesispytest"]
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True)
     assert done.returncode == 1
     assert said in done.stdout
@@ -67,6 +68,7 @@ def stories(tmp_path):
 
 def run_pytest(stories, *arguments):
     env = {**os.environ, "PYTHONPATH": f"{ROOT}/tests/lib", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    env.pop("PYTEST_XDIST_WORKER", None)
     command = [sys.executable, "-m", "pytest", "-p", "xdist", "-p", "timeout", "-n0", "-q", *arguments]
     return subprocess.run(command, cwd=stories.parents[1], env=env, capture_output=True, text=True)
 
@@ -113,3 +115,13 @@ def test_a_new_script_fails_the_collection_and_a_new_pytest_file_does_not(storie
     assert "tests/stories/measure_more.py is not in tests/lib/suite_list.py" in done.stdout
     assert "New measurements go to tests/bench" in done.stdout
     assert "tests/stories/test_more.py::test_more" in done.stdout
+
+
+@pytest.mark.parametrize(("arguments", "is_isolated"), [("", True), ("--long", False)])
+def test_only_the_workers_of_ci_have_their_own_networks(stories, arguments, is_isolated):
+    for script in stories.iterdir():
+        script.unlink()
+    ours = os.readlink("/proc/self/ns/net")
+    body = f"assert (os.readlink('/proc/self/ns/net') != {ours!r}) == {is_isolated}; socket.create_server(('127.0.0.1', 0))"
+    (stories / "test_network.py").write_text(f"import os, socket\ndef test_network(): {body}")
+    assert "1 passed" in run_pytest(stories, "-n", "auto", *arguments.split()).stdout

@@ -506,6 +506,7 @@ def test_a_recreated_topic_stays_stopped_until_its_copy_is_deleted(kafka, site, 
     assert_same(kafka, site, "twice")
 
 
+@pytest.mark.long(reason="rare: a crash of the source, and its loss of acknowledged records")
 @pytest.mark.expected_lines(WAITING_LINE, STOPPED_LINE)
 def test_a_source_that_returns_without_its_last_records_stops_those_partitions(kafka, site, moving):
     topics = ("crash.whole", "crash.shorter", "crash.rewritten")
@@ -534,6 +535,7 @@ def test_a_source_that_returns_without_its_last_records_stops_those_partitions(k
     assert_same(kafka, site, "crash.whole")
 
 
+@pytest.mark.long(reason="rare: a cancelled import, and deletions of records that it still needs")
 @pytest.mark.expected_lines(STOPPED_LINE)
 def test_deletions_that_overtake_the_import_stop_only_their_partitions(kafka, site, moving):
     fill(kafka, "late.plain", partitions=2)

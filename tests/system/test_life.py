@@ -34,7 +34,13 @@ def check(history):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("seed", range(len(SHORT)))
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(0, marks=pytest.mark.long(reason="rare: an outage of the store, and the loss of all disks")),
+        *range(1, len(SHORT)),
+    ],
+)
 def test_a_short_history_keeps_all_promises(seed):
     features, actions = SHORT[seed]
     outcome = check(History(seed, Mix(features, 10), (tuple(Step(name, seed) for name in actions),)))

@@ -51,6 +51,7 @@ def test_emptied_logs_wait_until_one_command_restores_them(operate, size):
     assert min(site.write("recent", numbered("later"))) == max(written["recent"]) + 1
 
 
+@pytest.mark.long(reason="rare: emptied logs, a kill of all nodes, and the loss of all disks")
 def test_a_restart_ends_no_wait_and_the_catalogue_stays_complete(operate):
     site = operate().start()
     written = fill(site)
@@ -78,6 +79,7 @@ def test_returning_disks_end_the_wait_with_their_unexported_records(operate, ret
     assert_complete(site.start(*returning), written)
 
 
+@pytest.mark.long(reason="rare: emptied logs, and an old disk that returns too late")
 @pytest.mark.expected_lines("the new leader lacks committed records: they are set aside")
 def test_a_disk_that_returns_after_the_restore_has_its_records_set_aside(operate):
     site = operate().start()
@@ -194,6 +196,7 @@ def test_instance_disks_rebuild_the_cluster_without_a_command(operate, size):
     assert site.cluster_id() == cluster_id
 
 
+@pytest.mark.long(reason="rare: the loss of all disks, and a stale backup")
 def test_recovered_metadata_with_stale_logs_loses_nothing_of_the_bucket(operate):
     site = operate().start()
     written = fill(site)

@@ -53,6 +53,7 @@ def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fen
     assert [line for line in site.cluster.logged("fenced a broker") if f"broker={sick} " not in line] == []
 
 
+@pytest.mark.long(reason="rare: the loss of all disks, and a network fault during the rebuild")
 def test_an_empty_voter_waits_for_the_late_metadata_of_a_rebuilt_quorum(hosts, operate):
     site = operate(3, hosts=hosts).start()
     written = site.history("orders")
@@ -71,6 +72,7 @@ def test_an_empty_voter_waits_for_the_late_metadata_of_a_rebuilt_quorum(hosts, o
     assert site.read("orders", 2) == written
 
 
+@pytest.mark.long(reason="rare: the loss of all disks, a network fault and a frozen leader")
 def test_an_empty_voter_that_only_a_follower_has_answered_waits_too(hosts, operate):
     site = operate(3, hosts=hosts).start()
     written = site.history("orders")

@@ -345,7 +345,13 @@ def test_a_later_partition_returns_on_its_own_broker(operate, expected_lines):
     assert eventually(write, "a write")[1] == len(numbered("later"))
 
 
-@pytest.mark.parametrize("how", ["rebuild", pytest.param("recover", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "how",
+    [
+        pytest.param("rebuild", marks=pytest.mark.long(reason="rare: the loss of all disks, and nodes that return late")),
+        pytest.param("recover", marks=pytest.mark.long),
+    ],
+)
 def test_a_late_node_reverses_no_change_after_a_recovery(operate, expected_lines, how):
     expected_lines += [*EXPECTED_AFTER_LOST_LOGS, "not enough replicas"]
     site = operate(3).start()

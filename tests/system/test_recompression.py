@@ -7,13 +7,13 @@ import json
 import subprocess
 
 import pytest
-from broker import ROOT
 from clients import COMMANDS, SARAMA, Client
 
 import ledger
 import load
 import logfile
 import wire
+from broker import ROOT
 from flight_topic import flights
 from operated import eventually, succeeded
 

@@ -35,7 +35,20 @@ def restore(lost):
             path.write_bytes(content)
 
 
-@pytest.mark.parametrize("how", ["few", "many", "in two steps", "and copied", "and rebuilt"])
+@pytest.mark.parametrize(
+    "how",
+    [
+        "few",
+        pytest.param("many", marks=pytest.mark.long(reason="repeats [few] with more manifests")),
+        pytest.param("in two steps", marks=pytest.mark.long(reason="rare: lost manifests, and an incomplete restore")),
+        pytest.param(
+            "and copied", marks=pytest.mark.long(reason="rare: lost manifests that return too late, and a move of the bucket")
+        ),
+        pytest.param(
+            "and rebuilt", marks=pytest.mark.long(reason="rare: lost manifests that return too late, and the loss of all disks")
+        ),
+    ],
+)
 def test_the_later_records_stay_readable(operate, how):
     site = operate(1, SETTINGS).start()
     site.create("orders", WARM | {"local.retention.ms": DAY_MS, "retention.ms": -1})

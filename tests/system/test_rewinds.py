@@ -256,7 +256,9 @@ def test_a_transaction_keeps_its_outcome_while_its_topic_is_deleted(operate, out
             producer.commit_transaction(LIMIT_S)
 
 
-@pytest.mark.parametrize("outcome", ["commit", "abort"])
+@pytest.mark.parametrize(
+    "outcome", ["commit", pytest.param("abort", marks=pytest.mark.long(reason="repeats [commit] with the other outcome"))]
+)
 def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, outcome):
     site = operate(3, RARE_CUTS).start()
     site.create("orders", UNCLEAN, replicas=[2, 3])
@@ -295,6 +297,7 @@ def shift_clocks(site, path, seconds, *numbers):
         node.env = {**node.env, "LD_PRELOAD": f"{TOOLS}/bin/shifted-clock.so", "CLOCK_SHIFT_FILE": str(path)}
 
 
+@pytest.mark.long(reason="rare: a stalled export, and the loss of all logs")
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize("way", ["rebuild", "restore"])
 def test_a_table_loses_the_rows_of_a_transaction_whose_commit_was_lost(operate, expected_lines, way, policy):
@@ -350,6 +353,7 @@ def test_a_lost_abort_marker_after_a_tables_last_row_does_not_stop_it(operate, e
     eventually(has_new_row, "a row of a new record")
 
 
+@pytest.mark.long(reason="rare: an absent broker, and two emptied disks")
 def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path):
     site = operate(3, RARE_CUTS, roles=ONE_VOTER)
     shift_clocks(site, tmp_path / "shift", 0)
@@ -365,6 +369,7 @@ def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path
     assert committed_values(site.start(2, 3), "orders") == [b"committed"]
 
 
+@pytest.mark.long(reason="rare: an absent broker, a frozen one, and the loss of all disks")
 def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(operate, expected_lines):
     expected_lines.append("recovery catalogue")
     settings = {"strandline.recovery.interval.ms": 500, "broker.session.timeout.ms": 600_000}
@@ -408,6 +413,7 @@ def test_an_exporter_with_a_fast_clock_changes_no_outcome(operate, tmp_path):
     assert committed_values(site.start(3), "orders") == [b"committed"]
 
 
+@pytest.mark.long(reason="rare: an absent follower, and the loss of the leader during a transaction")
 @pytest.mark.parametrize("tier", ["local", "cold", "unreadable"])
 def test_a_distant_marker_tells_two_transactions_apart(operate, expected_lines, tier):
     # An upload would wait for a cut, whose time also tells them apart.
@@ -449,6 +455,7 @@ def test_a_distant_marker_tells_two_transactions_apart(operate, expected_lines, 
     assert set(committed_values(site, "orders")) == {b"committed", b"other"}
 
 
+@pytest.mark.long(reason="rare: a wrong clock, an absent follower, and the loss of the leader")
 def test_a_leader_with_a_slow_clock_changes_no_outcome(operate, tmp_path):
     site = operate(3, RARE_CUTS, roles=ONE_VOTER)
     shift_clocks(site, tmp_path / "shift", -1, 2)
@@ -521,6 +528,7 @@ def lose_disk_and_last_object(site):
     return written, path, content
 
 
+@pytest.mark.long(reason="rare: an emptied disk, and a missing object")
 def test_a_missing_object_costs_a_waiting_partition_no_other(operate):
     site = operate(1).start()
     written, path, content = lose_disk_and_last_object(site)

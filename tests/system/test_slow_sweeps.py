@@ -96,6 +96,7 @@ def test_a_hanging_sweep_does_not_delay_a_stop(store, operate):
     assert len(store.held) == 1
 
 
+@pytest.mark.long(reason="rare: a hanging listing, and kills that move the export")
 def test_a_sweep_stops_when_another_broker_becomes_the_exporter(store, operate):
     site = operate(3, store.settings()).start()
     site.stop(1)

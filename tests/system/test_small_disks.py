@@ -109,6 +109,7 @@ def test_the_disk_cache_leaves_half_of_the_disk_to_the_logs(start):
     assert 0 < sum(it.stat().st_size for it in site.disks[1].path.glob("cache/*")) <= 32 << 20
 
 
+@pytest.mark.long(reason="rare: a bucket that is too slow, and a follower with a smaller disk")
 def test_a_follower_with_a_small_disk_makes_its_leader_upload_and_throttle(start, store):
     store.bytes_per_s = 12e6
     site = start(None, None, 96)
@@ -140,6 +141,7 @@ def test_transactions_get_early_cuts(start):
     assert_never_refused(site, topic)
 
 
+@pytest.mark.long(reason="rare: an empty cleanup policy, and timestamps months ahead")
 def test_records_leave_the_disk_whatever_their_policy_and_timestamps(start):
     site = start(96)
     settings = {"cleanup.policy": "", "message.timestamp.after.max.ms": 2 * MONTHS, "remote.copy.lag.ms": -1}
@@ -159,6 +161,7 @@ def test_copies_leave_the_disk_after_uploads_were_stopped(start):
     assert_never_refused(site, frozen)
 
 
+@pytest.mark.long(reason="rare: denied uploads, and a follower with a smaller disk")
 @pytest.mark.expected_lines(*EXPECTED_WITHOUT_THE_STORE)
 def test_a_partition_that_cannot_upload_does_not_stop_the_others(start, store):
     site = start(None, None, 128)

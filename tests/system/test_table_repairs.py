@@ -141,6 +141,7 @@ def test_iceberg_gets_new_rows_after_lost_manifests(operate):
         site.stop(1)
 
 
+@pytest.mark.long(reason="rare: lost manifests, and the loss of a merged file's parts")
 @pytest.mark.expected_lines(*EXPECTED, "the table has lost rows")
 def test_a_merged_file_returns_the_rows_after_its_manifests_are_lost(operate):
     with apache_catalog() as url:

@@ -14,6 +14,7 @@ CONFIRMED = {"remote.log.delete.on.disable": "true"}
 ENDS = pytest.mark.parametrize("end", [COMPACTED, LOCAL], ids=["compact", "disable"])
 
 
+@pytest.mark.long(reason="rare: a mistaken default, an emptied disk, and the loss of all disks")
 def test_history_outlives_the_default_tiering_a_disk_and_the_cluster(operate):
     site = operate().start()
     history = site.history("orders", CONFIRMED)
@@ -62,6 +63,7 @@ def test_exported_records_stay_when_compaction_ends_with_the_default_tiering_off
     assert site.read("table") == written
 
 
+@pytest.mark.long(reason="rare: a mistaken setting, and an emptied disk")
 def test_history_outlives_brokers_without_a_cold_tier(operate):
     site = operate().start()
     history = site.history("orders", CONFIRMED)

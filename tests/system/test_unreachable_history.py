@@ -58,7 +58,7 @@ def assert_hides_the_aborted_record(site):
 
 
 @pytest.mark.expected_lines(OFFLINE, "missing")
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long(reason="repeats [1] on three brokers"))])
 def test_a_restore_continues_when_a_missing_manifest_returns(operate, size):
     site = operate(size).start()
     written = site.history("orders") | site.write("orders", numbered("later"))
@@ -93,6 +93,7 @@ def test_a_rebuild_waits_for_the_object_that_lists_the_open_transactions(operate
     assert_hides_the_aborted_record(site)
 
 
+@pytest.mark.long(reason="rare: a mistaken deletion, and a missing object")
 @pytest.mark.expected_lines(OFFLINE, NO_PRODUCERS, "missing")
 def test_an_undeleted_topic_continues_without_that_object_if_the_loss_is_accepted(operate):
     site = operate(1).start()
@@ -131,6 +132,7 @@ def test_a_new_replica_gets_the_open_transactions_of_a_missing_object_from_its_l
     assert_hides_the_aborted_record(site)
 
 
+@pytest.mark.long(reason="rare: an emptied disk, and a mistaken setting")
 def test_a_new_replica_without_the_cold_tier_gets_the_open_transactions_from_its_leader(operate):
     site = operate().start()
     abort_across_the_tiered_end(site)
@@ -167,6 +169,7 @@ def test_a_queue_does_not_wait_after_a_confirmed_end_of_tiering(operate):
     assert queue.drain(10) == job
 
 
+@pytest.mark.long(reason="rare: a damaged snapshot, an emptied disk and a mistaken setting")
 @pytest.mark.expected_lines("it lacks an open transaction")
 def test_a_leader_with_a_damaged_snapshot_gives_no_state_to_a_new_replica(operate):
     site = operate().start()

@@ -122,7 +122,9 @@ def test_parcels_work_with_each_kind_of_store(name, request):
         await_parcel(SimpleNamespace(cluster=cluster))
 
 
-@pytest.mark.parametrize("fault", [RESET, DENY, HANG])
+@pytest.mark.parametrize(
+    "fault", [pytest.param(RESET, marks=pytest.mark.long(reason="repeats [403] with another error")), DENY, HANG]
+)
 def test_a_store_outage_fails_no_produce(site, fault):
     for path in site.paths.values():
         path.outage = fault
@@ -158,6 +160,7 @@ def test_deleted_and_damaged_parcels_fail_no_produce(site, is_deleted):
     assert_no_follower_has_left(site)
 
 
+@pytest.mark.long(reason="rare: a stalled download, and the loss of the leader")
 def test_a_download_that_outlives_its_leader_or_its_path_changes_nothing(site):
     downloading, may_continue = threading.Event(), threading.Event()
 
@@ -192,6 +195,7 @@ def test_a_download_that_outlives_its_leader_or_its_path_changes_nothing(site):
     assert values[-len(results) :] == [value for _, value in results]
 
 
+@pytest.mark.long(reason="covered by a_store_that_stays_slow_is_left_although_it_works in crates/zones/src/tests.rs")
 def test_a_store_that_stays_slow_is_not_used(site):
     for path in site.paths.values():
         path.latency_s, path.hook = 0, lambda request: time.sleep(0.6 * ("/parcels/" in request.key))
