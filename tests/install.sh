@@ -254,6 +254,7 @@ if [ "${1:-}" = --debezium ]; then
   exit
 fi
 if [ "${1:-}" = --spark ]; then
+  mkdir -p "$tools" && exec 9>"$tools/.lock-spark" && flock 9
   step spark <(echo "$spark_package" "${spark_iceberg_versions[@]}")
   exit
 fi

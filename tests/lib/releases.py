@@ -1,5 +1,6 @@
 """The binaries of earlier releases, and a node's change from one binary to another."""
 
+import fcntl
 import functools
 import os
 import re
@@ -24,10 +25,14 @@ def build_release(version: str) -> str:
     """Builds the commit that docs/releases.md names, and returns the binary's path."""
     commit = commit_of(version)
     source = ROOT / "target/releases" / commit
-    if not source.exists():
-        archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
-        source.mkdir(parents=True)
-        subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
+    source.parent.mkdir(parents=True, exist_ok=True)
+    # Several tests may ask at once. cargo has its own lock.
+    with source.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not source.exists():
+            archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
+            source.mkdir()
+            subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
     subprocess.run(["cargo", "build", "--locked", "--release", "--target-dir", "target"], cwd=source, check=True)
     return str(source / "target/release/strandline")
 
