@@ -52,7 +52,7 @@ pub(super) fn for_each_from(
 ) -> Result<(), LoadError> {
     let mut end = partition.log.log_end_offset();
     while at < end {
-        let read = partition.log.read(at, CHUNK_BYTES, end, true)?;
+        let read = partition.log.reader().read(at, CHUNK_BYTES, end, true)?;
         if read.end_offset <= at {
             // Compaction removed the remaining records below `end` because newer records superseded
             // them. Extend the read to include the newer records (L-47).

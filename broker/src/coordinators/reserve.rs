@@ -12,7 +12,7 @@ pub(super) fn must_wait(partition: &Partition, records: &[CoordinatorRecord]) ->
         let transaction = record.value.as_deref().and_then(|it| decode_value(it).ok());
         transaction.is_none_or(|it| matches!(it.state, Empty | Ongoing))
     };
-    partition.log.has_room_only_for_ends()
+    partition.log.disk().has_room_only_for_ends()
         && partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC
         && records.iter().all(ends_none)
 }

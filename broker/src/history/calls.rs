@@ -60,7 +60,7 @@ pub(crate) fn groups_at(broker: &Broker, topic: &str, offsets: &[(i32, Offset)])
 pub(crate) fn only_in_bucket(broker: &Broker, id: TopicId) -> i64 {
     let led = broker.replicas.led().into_iter();
     led.filter(|it| it.log.topic_id() == id)
-        .map(|it| (it.log.local_log_start_offset() - it.log.stored_start_offset()).max(0))
+        .map(|it| (it.log.local_log_start_offset() - it.log.start().stored_offset()).max(0))
         .sum()
 }
 
@@ -74,7 +74,10 @@ pub(crate) async fn producers(
     let read = broker.io.run(move || {
         let log = &partition.log;
         let end = partition.log.written_end_offset();
-        let snapshot = log.checked_producer_snapshot(offset).map_err(unavailable)?;
+        let snapshot = log
+            .producers()
+            .checked_snapshot(offset)
+            .map_err(unavailable)?;
         // Local retention may have deleted the segment during the read.
         match (log.local_log_start_offset()..=end).contains(&offset) {
             true => Ok(snapshot.into()),

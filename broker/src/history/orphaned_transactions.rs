@@ -62,6 +62,7 @@ async fn check(
     let epoch = partition.leader_epoch();
     if log
         .producers()
+        .entries()
         .values()
         .all(|it| it.current_txn_first_offset < 0)
     {
@@ -83,7 +84,7 @@ async fn check(
         .unwrap_or_default();
     let mut is_done = true;
     for it in open {
-        let entry = partition.log.producers().remove(&it.producer_id);
+        let entry = partition.log.producers().entries().remove(&it.producer_id);
         let Some(entry) = entry.filter(|entry| entry.current_txn_first_offset == it.first_offset)
         else {
             continue;

@@ -28,10 +28,10 @@ pub(crate) fn refresh(broker: &Broker) {
     let partitions = broker.replicas.led();
     for partition in partitions.iter().chain(&broker.replicas.followed()) {
         let topic = partition.id.topic.to_string();
-        if let count @ 1.. = partition.log.producer_count() {
+        if let count @ 1.. = partition.log.producers().count() {
             *producers.entry(topic.clone()).or_default() += count as u64;
         }
-        *log_bytes.entry(topic).or_default() += partition.log.size_in_bytes();
+        *log_bytes.entry(topic).or_default() += partition.log.segments().size_in_bytes();
     }
     set_by_topic(&sizes.log_bytes, log_bytes);
     set_by_topic(&broker.metrics.transactions.producers, producers);
@@ -66,7 +66,7 @@ fn refresh_transactions(broker: &Broker, partitions: &[Arc<Partition>], now_ms: 
     let mut open: HashMap<String, u64> = HashMap::new();
     let mut late = 0_u64;
     for partition in partitions {
-        let transactions = partition.log.open_transactions();
+        let transactions = partition.log.producers().open_transactions();
         if transactions.count > 0 {
             *open.entry(partition.id.topic.to_string()).or_default() += transactions.count;
             late += u64::from(transactions.oldest_append_ms < late_before);

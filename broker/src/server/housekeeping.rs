@@ -234,7 +234,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     every(broker, shutdown, ms(producers), |broker| {
         let now_ms = broker.clock.now_ms();
         for partition in broker.replicas.led_and_followed() {
-            partition.log.expire_producers(now_ms);
+            partition.log.producers().expire(now_ms);
         }
     });
     every(
@@ -293,7 +293,7 @@ fn free_full_disks(broker: &Arc<Broker>) {
     }
     let now_ms = broker.clock.now_ms();
     for partition in broker.replicas.led_and_followed() {
-        if partition.log.is_disk_full()
+        if partition.log.disk().is_full()
             && let Err(error) = local_retention::free_space(&partition, now_ms)
             && !partition.log.is_deleted()
         {

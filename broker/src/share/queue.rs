@@ -146,14 +146,14 @@ impl Queue {
         let config = self.partition.config();
         match config.remote_log_delete_on_disable {
             true => log.log_start_offset(),
-            false => log.retained_start_offset(),
+            false => log.start().retained_offset(),
         }
     }
 
     /// Returns the offsets below [`Self::retained_start`] that an undo may bring back (H-13).
     pub(crate) fn hidden(&self, image: &strandline_metadata::Image) -> std::ops::Range<Offset> {
         use strandline_metadata::{METADATA_VERSION, REWIND_LEVEL};
-        let stored = self.partition.log.stored_start_offset();
+        let stored = self.partition.log.start().stored_offset();
         let start = self.retained_start();
         match stored < start && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
             true => stored..start,

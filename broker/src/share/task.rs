@@ -188,7 +188,7 @@ async fn load(broker: &Broker, queue: &Queue) -> Result<SharePartition, Closed> 
 /// Returns the end of the records that existed in `epoch`. After an unclean election or a restore,
 /// later epochs reuse the offsets of lost records.
 fn end_of_epoch(partition: &Partition, epoch: LeaderEpoch) -> Offset {
-    match partition.log.end_offset_for_epoch(epoch).end_offset {
+    match partition.log.epochs().end_offset_for(epoch).end_offset {
         ..0 => partition.log.log_end_offset(),
         end => end,
     }

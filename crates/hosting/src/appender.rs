@@ -61,7 +61,12 @@ impl<'p> Appender<'p> {
         let now_ms = self.partition.clock.monotonic_ms();
         let header = batch.header();
         // The transaction's own producer must be able to finish.
-        let is_awaited = now_ms < until_ms && self.partition.log.is_awaited(header.producer_id);
+        let is_awaited = now_ms < until_ms
+            && self
+                .partition
+                .log
+                .producers()
+                .is_awaited(header.producer_id);
         let mut replica = self.partition.replica();
         if now_ms < replica.stopped_until_ms {
             return true;
@@ -204,6 +209,7 @@ impl<'p> Appender<'p> {
             self.partition.traffic.record_append(batch.size_in_bytes());
             self.partition
                 .log
+                .appender()
                 .append_imported(batch, before, epoch, now_ms)
         });
         self.partition.watchers.wake();
@@ -221,6 +227,7 @@ impl<'p> Appender<'p> {
         let appended = self
             .partition
             .log
+            .appender()
             .append_checked(batch, epoch, checks, now_ms)?;
         self.partition
             .broker_context
@@ -245,12 +252,13 @@ impl<'p> Appender<'p> {
         else {
             return false;
         };
-        let last = self.partition.log.last_offset_of(producer_id);
+        let last = self.partition.log.producers().last_offset_of(producer_id);
         // Sequence numbers wrap after 31 bits.
         sequence.wrapping_sub(expected) << 1 > 0
             && self.partition.is_replicated()
             && last.is_some_and(|last| {
-                self.partition.log.epoch_for_offset(last) < Some(self.partition.leader_epoch())
+                self.partition.log.epochs().epoch_for_offset(last)
+                    < Some(self.partition.leader_epoch())
             })
     }
 
@@ -270,13 +278,17 @@ impl<'p> Appender<'p> {
             base_sequence,
             epoch_rises,
         };
-        self.partition.log.begin_verification(&request, now_ms)
+        self.partition
+            .log
+            .producers()
+            .begin_verification(&request, now_ms)
     }
 
     /// Returns `true` if no marker was appended since `guard` was issued.
     pub fn holds_guard(self, producer: Producer, guard: VerificationGuard) -> bool {
         self.partition
             .log
+            .producers()
             .holds_guard(producer.id, producer.epoch, guard)
     }
 

@@ -131,10 +131,18 @@ impl LedPartition {
     /// Demands the upload of the records below `end`. It takes their whole segment if that has `roll_bytes`.
     pub(crate) fn tier_now(&self, end: Offset, roll_bytes: u64) {
         let log = self.log();
-        let has_rolled = log.suffix_from(log.active_base_offset()).bytes >= roll_bytes
-            && matches!(log.roll_below(end, self.partition.clock.now_ms()), Ok(true));
+        let has_rolled = log
+            .segments()
+            .suffix_from(log.segments().active_base_offset())
+            .bytes
+            >= roll_bytes
+            && matches!(
+                log.appender()
+                    .roll_below(end, self.partition.clock.now_ms()),
+                Ok(true)
+            );
         let end = if has_rolled {
-            log.active_base_offset()
+            log.segments().active_base_offset()
         } else {
             end
         };
@@ -148,7 +156,7 @@ impl LedPartition {
 
     /// Returns the number of offsets below `end` that are neither tiered nor deleted.
     pub fn untiered_offsets_below(&self, end: Offset) -> i64 {
-        let from = self.tiered_end().max(self.log().stored_start_offset());
+        let from = self.tiered_end().max(self.log().start().stored_offset());
         end.saturating_sub(from).max(0)
     }
 

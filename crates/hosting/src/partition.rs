@@ -116,11 +116,14 @@ impl Partition {
             clock: clock.clone(),
         });
         let weak = Arc::downgrade(&partition);
-        partition.log.set_on_written(Box::new(move |written| {
-            if let Some(partition) = weak.upgrade() {
-                partition.on_written(written);
-            }
-        }));
+        partition
+            .log
+            .writer()
+            .set_on_written(Box::new(move |written| {
+                if let Some(partition) = weak.upgrade() {
+                    partition.on_written(written);
+                }
+            }));
         partition.configure(Some(settings));
         partition.abort_imported();
         partition
@@ -153,10 +156,11 @@ impl Partition {
     /// Each new leader checks this, because the markers of a forced promotion may not have reached it.
     fn abort_imported(&self) {
         // This fails only if the log is closed.
-        if let Some(Ok(count @ 1..)) = self
-            .term_epoch()
-            .map(|epoch| self.log.abort_imported(epoch, self.clock.now_ms()))
-        {
+        if let Some(Ok(count @ 1..)) = self.term_epoch().map(|epoch| {
+            self.log
+                .appender()
+                .abort_imported(epoch, self.clock.now_ms())
+        }) {
             tracing::info!(partition = %self.id, count, "aborted the transactions that were open when the import ended");
         }
     }
@@ -197,7 +201,7 @@ impl Partition {
     /// Stops, and then deletes the local log.
     pub fn delete(&self) -> Result<(), LogError> {
         self.stop_deleted();
-        self.log.delete()
+        self.log.lifecycle().delete()
     }
 
     pub(crate) fn stop_deleted(&self) {
@@ -384,10 +388,10 @@ impl Partition {
         let settings = new.unwrap_or_else(|| self.settings());
         if let Some((offset, true)) = settings.hidden(self.id.partition) {
             // This fails only if the log is closed.
-            let _ = self.log.set_log_start_offset(offset);
+            let _ = self.log.start().advance_to(offset);
         }
         if settings.topic.cleanup_policy.compact && !self.settings().topic.cleanup_policy.compact {
-            let is_empty = self.log.stored_start_offset() >= self.log.log_end_offset();
+            let is_empty = self.log.start().stored_offset() >= self.log.log_end_offset();
             let is_known = self.term_epoch().is_some();
             self.was_empty_before_compaction
                 .store(is_empty && is_known, Ordering::Relaxed);
@@ -395,7 +399,8 @@ impl Partition {
         self.settings.store(Arc::clone(&settings));
         // Local retention may delete a segment until it has the new settings.
         loop {
-            let config = settings.effective(self.log.depends_on_bucket(), self.is_replicated());
+            let config =
+                settings.effective(self.log.start().depends_on_bucket(), self.is_replicated());
             if !std::mem::take(&mut is_due) && Arc::ptr_eq(config, &self.config()) {
                 break;
             }
@@ -405,7 +410,7 @@ impl Partition {
             && let Some(term) = self.replica().term_mut()
         {
             term.tiering.may_purge = false;
-        } else if settings.ends_tiering && self.log.depends_on_bucket() {
+        } else if settings.ends_tiering && self.log.start().depends_on_bucket() {
             // H-7: the leader's request for a full copy may have arrived before these settings.
             self.replica().unconfirm();
         }

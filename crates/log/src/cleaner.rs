@@ -15,6 +15,7 @@ mod retention;
 pub(crate) mod round;
 mod source;
 pub(crate) mod splice;
+mod swap;
 mod throttle;
 mod transactions;
 
@@ -136,7 +137,7 @@ impl LogCleaner {
         };
         let in_progress = InProgress {
             cleaner: self,
-            number: log.number(),
+            number: log.local.number,
         };
         let options = self.options.lock().clone();
         let done = Round::new(log, plan, now_ms, &options, &self.throttle).run();
@@ -145,7 +146,7 @@ impl LogCleaner {
         let partition = log.partition();
         match done {
             Ok(report) => {
-                inner.failures.remove(&log.number());
+                inner.failures.remove(&log.local.number);
                 tracing::debug!(
                     %partition, plan.first_dirty, plan.end, report.replaced_bytes,
                     report.written_bytes, "a log was cleaned"
@@ -156,7 +157,7 @@ impl LogCleaner {
             // Errors are expected if the log was deleted during the round.
             Err(RoundError::Failed(_)) if log.is_deleted() => Cleaning::Interrupted,
             Err(RoundError::Failed(error)) => {
-                let wait_ms = inner.failed(log.number(), now_ms);
+                let wait_ms = inner.failed(log.local.number, now_ms);
                 tracing::error!(
                     %partition, %error, wait_ms,
                     "log compaction failed; retrying after a backoff"
@@ -171,12 +172,12 @@ impl LogCleaner {
 
     fn take_dirtiest<'l>(&self, logs: &'l [Arc<Log>], now_ms: i64) -> Option<Candidate<'l>> {
         let mut inner = self.inner.lock();
-        let present: HashSet<u64> = logs.iter().map(|log| log.number()).collect();
+        let present: HashSet<u64> = logs.iter().map(|log| log.local.number).collect();
         inner.failures.retain(|number, _| present.contains(number));
         let mut candidates = Vec::new();
         let mut plans = Vec::new();
         for log in logs {
-            let number = log.number();
+            let number = log.local.number;
             let waits = inner
                 .failures
                 .get(&number)
@@ -185,8 +186,8 @@ impl LogCleaner {
                 continue;
             }
             // This fails only if the log is closed, and then `cleaner_view` returns `None`.
-            let _ = log.roll_for_compaction(now_ms);
-            let Some(facts) = log.cleaner_view() else {
+            let _ = log.compaction().roll_for_compaction(now_ms);
+            let Some(facts) = log.compaction().cleaner_view() else {
                 continue;
             };
             let config = log.config();
@@ -195,7 +196,7 @@ impl LogCleaner {
             plans.push((plan, config.min_cleanable_dirty_ratio));
         }
         let candidate = candidates.swap_remove(plan::dirtiest(&plans)?);
-        inner.in_progress.insert(candidate.log.number());
+        inner.in_progress.insert(candidate.log.local.number);
         Some(candidate)
     }
 
@@ -204,13 +205,13 @@ impl LogCleaner {
         let failed: HashSet<u64> = self.inner.lock().failures.keys().copied().collect();
         let mut status = CleanerStatus::default();
         for log in logs {
-            let Some(facts) = log.cleaner_view() else {
+            let Some(facts) = log.compaction().cleaner_view() else {
                 continue;
             };
             let plan = plan::plan(&facts, &log.config(), now_ms);
             status.max_dirty_ratio = status.max_dirty_ratio.max(plan.dirty_ratio());
             status.max_compaction_delay_ms = status.max_compaction_delay_ms.max(plan.overdue_ms);
-            if failed.contains(&log.number()) {
+            if failed.contains(&log.local.number) {
                 status.uncleanable_partitions += 1;
                 status.uncleanable_bytes += plan.dirty_bytes;
             }

@@ -16,14 +16,14 @@ use strandline_env::Clock;
 use strandline_types::TopicPartition;
 
 use crate::checkpoint::{LastWritten, OffsetMap};
+use crate::dir_log::DirLog;
+use crate::disk_operations::DiskOperations;
 use crate::error::{LogError, StorageFault};
 use crate::files::FileCache;
 use crate::janitor::Janitor;
-use crate::log::Log;
-use crate::pending::Pending;
+use crate::last_run;
 use crate::reserve::{DiskReserve, SPACE_RETRY, Urgency};
 use crate::tail::TailBudget;
-use crate::vouching;
 use crate::write_queue::WriteQueue;
 
 /// Retry interval when no file handle is available.
@@ -60,12 +60,12 @@ pub(crate) struct DirShared {
     pub(crate) tail: Arc<TailBudget>,
     pub(crate) janitor: Janitor,
     pub(crate) reserve: DiskReserve,
-    pub(crate) pending: Pending,
+    pub(crate) operations: DiskOperations,
     /// Bytes appended and not yet written.
     pub(crate) backlog_bytes: AtomicUsize,
     /// The file system supports preallocation.
     pub(crate) can_preallocate: AtomicBool,
-    pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
+    pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<dyn DirLog>>>,
     /// Partitions that could not be loaded. New checkpoints must preserve their offsets.
     pub(crate) unloaded: Mutex<UnloadedOffsets>,
     /// Held while a log switches to or from this directory, and while the directory closes.
@@ -100,7 +100,7 @@ impl DirShared {
             janitor: Janitor::new(clock.clone()),
             clock,
             reserve,
-            pending: Pending::default(),
+            operations: DiskOperations::default(),
             backlog_bytes: AtomicUsize::new(0),
             can_preallocate: AtomicBool::new(true),
             logs: RwLock::default(),
@@ -251,7 +251,7 @@ impl DirShared {
         }
         // After a failed flush, the kernel drops the unwritten data. The next startup must
         // therefore assume that records are missing.
-        if let Err(error) = vouching::revoke(&self.path) {
+        if let Err(error) = last_run::revoke(&self.path) {
             tracing::debug!(%error, "cannot remove last-run from the failed log directory");
         }
     }
@@ -276,7 +276,7 @@ impl DirShared {
         }
     }
 
-    pub(crate) fn all_logs(&self) -> Vec<Arc<Log>> {
+    pub(crate) fn all_logs(&self) -> Vec<Arc<dyn DirLog>> {
         self.logs.read().values().cloned().collect()
     }
 

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use rustix::fs::OFlags;
 
 use crate::dir::DirShared;
+use crate::disk_operations::Operation;
 use crate::error::LogError;
 use crate::log::Log;
 use crate::log_dir::LogDir;
 use crate::meta_properties;
-use crate::pending::Operation;
 
 /// The size and alignment that a direct read needs on all common devices.
 const BLOCK_BYTES: usize = 4096;
@@ -30,19 +30,19 @@ impl DiskWatch {
 
     /// Observes the disk of a log.
     pub fn of_log(log: &Log) -> Self {
-        Self(Arc::clone(&log.dir()))
+        Self(Arc::clone(&log.local.dir()))
     }
 
     /// Counts `elapsed_ms` against the operations in progress. Returns the time that was counted
     /// against the oldest one. This never waits for the disk.
     pub fn count(&self, elapsed_ms: i64) -> i64 {
-        self.0.pending.advance(elapsed_ms)
+        self.0.operations.advance(elapsed_ms)
     }
 
     /// Uses the file system and the device, so that a hang shows without any traffic. Changes
     /// nothing. Blocks. Real operations report any error.
     pub fn probe(&self) {
-        let _running = self.0.pending.begin(Operation::Write);
+        let _running = self.0.operations.begin(Operation::Write);
         Self::probe_at(&self.0.path);
     }
 
@@ -71,10 +71,10 @@ impl DiskWatch {
         read: impl FnOnce() -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         let failed = |error| LogError::io("read", self.0.path.to_path_buf(), error);
-        if self.0.pending.are_reads_stuck() {
+        if self.0.operations.are_reads_stuck() {
             return Err(failed(io::ErrorKind::TimedOut.into()));
         }
-        let _running = self.0.pending.begin(Operation::Read);
+        let _running = self.0.operations.begin(Operation::Read);
         read()
     }
 }

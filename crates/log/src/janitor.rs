@@ -1,51 +1,153 @@
 //! The background thread of a log directory, which flushes segments and removes deleted files
 //! (L-27, L-32, S-24).
 
-mod tasks;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Weak;
+use std::time::Instant;
 
-use std::sync::Arc;
+use parking_lot::{Condvar, Mutex};
+use strandline_env::Clock;
+use strandline_types::millis_or_zero;
 
-use crate::dir::DirShared;
-use crate::error::LogError;
-pub(crate) use tasks::{Janitor, Task};
-use tasks::{remove_files, remove_folder};
+use crate::dir_log::{DirLog, Flush};
+use crate::sys;
 
-/// Delay before retrying a flush that lacked a file handle or disk space.
-const RETRY_MS: i64 = 1000;
+/// A task for the background thread.
+#[derive(Debug)]
+pub(crate) enum Task {
+    /// Flush a log, if it still exists.
+    Flush(Weak<dyn DirLog>, Flush),
+    /// Remove files.
+    RemoveFiles(Vec<PathBuf>),
+    /// Remove a directory recursively.
+    RemoveFolder(PathBuf),
+}
+
+/// The tasks of the background thread, ordered by their due times.
+#[derive(Debug)]
+pub(crate) struct Janitor {
+    clock: Clock,
+    inner: Mutex<TaskQueue>,
+    ready: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct TaskQueue {
+    /// The tasks by due time, and then in the order in which they were added.
+    due: BTreeMap<(Instant, u64), Task>,
+    count: u64,
+    is_stopped: bool,
+}
 
 impl Janitor {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self {
+            clock,
+            inner: Mutex::default(),
+            ready: Condvar::new(),
+        }
+    }
+
+    /// Returns the time `delay_ms` from now, or `None` (never) on overflow.
+    pub(crate) fn due(&self, delay_ms: i64) -> Option<Instant> {
+        let delay = millis_or_zero(delay_ms);
+        self.clock.instant().checked_add(delay)
+    }
+
+    /// Schedules a task for `delay_ms` from now.
+    pub(crate) fn add(&self, task: Task, delay_ms: i64) {
+        // Drop the task if the delay overflows. The next startup removes any leftover files.
+        if let Some(at) = self.due(delay_ms) {
+            self.add_at(task, at);
+        }
+    }
+
+    pub(crate) fn add_at(&self, task: Task, at: Instant) {
+        let mut inner = self.inner.lock();
+        if inner.is_stopped {
+            return;
+        }
+        inner.count += 1;
+        let number = inner.count;
+        inner.due.insert((at, number), task);
+        self.ready.notify_one();
+    }
+
+    /// Runs all delayed removals on the calling thread, to free disk space.
+    pub(crate) fn remove_now(&self) {
+        let mut inner = self.inner.lock();
+        let removals: Vec<_> = inner
+            .due
+            .extract_if(.., |_, task| {
+                matches!(task, Task::RemoveFiles(_) | Task::RemoveFolder(_))
+            })
+            .collect();
+        drop(inner);
+        for (_, task) in removals {
+            task.run();
+        }
+    }
+
+    pub(crate) fn stop(&self) {
+        let mut inner = self.inner.lock();
+        inner.is_stopped = true;
+        inner.due.clear();
+        self.ready.notify_all();
+    }
+
     /// Runs tasks until [`Janitor::stop`] is called.
-    pub(crate) fn run(dir: &Arc<DirShared>) {
-        while let Some(task) = dir.janitor.next() {
-            match task {
-                Task::FlushRolled(ref to_flush, base, next) => {
-                    if let Some(log) = to_flush.upgrade() {
-                        let flushed = log.flush_rolled(base, next);
-                        report(&log.dir(), flushed, task);
-                    }
-                }
-                Task::FlushDue(ref to_flush) => {
-                    if let Some(log) = to_flush.upgrade() {
-                        let flushed = log.run_scheduled_flush();
-                        report(&log.dir(), flushed, task);
-                    }
-                }
-                Task::RemoveFiles(paths) => remove_files(&paths),
-                Task::RemoveFolder(path) => remove_folder(&path),
+    pub(crate) fn run(&self) {
+        while let Some(task) = self.next() {
+            task.run();
+        }
+    }
+
+    fn next(&self) -> Option<Task> {
+        let mut inner = self.inner.lock();
+        loop {
+            if inner.is_stopped {
+                return None;
             }
+            let Some(&(at, _)) = inner.due.keys().next() else {
+                self.ready.wait(&mut inner);
+                continue;
+            };
+            if at <= self.clock.instant() {
+                return inner.due.pop_first().map(|(_, task)| task);
+            }
+            self.clock.wait_until(&self.ready, &mut inner, at);
         }
     }
 }
 
-/// Handles the result of a flush. `dir` is the log's current directory, because it may have moved.
-fn report(dir: &DirShared, result: Result<(), LogError>, task: Task) {
-    match result {
-        Err(error) if error.is_transient() => {
-            dir.release_reserve_if_full(&error);
-            tracing::warn!(%error, "cannot flush the log; retrying later");
-            dir.janitor.add(task, RETRY_MS);
+impl Task {
+    fn run(self) {
+        match self {
+            Self::Flush(log, flush) => {
+                if let Some(log) = log.upgrade() {
+                    log.run_flush(flush);
+                }
+            }
+            Self::RemoveFiles(paths) => remove_files(&paths),
+            Self::RemoveFolder(path) => remove_folder(&path),
         }
-        Ok(()) | Err(LogError::Deleted(_) | LogError::Closed | LogError::Storage(_)) => {}
-        Err(error) => dir.fail(error),
+    }
+}
+
+fn remove_files(paths: &[PathBuf]) {
+    for path in paths {
+        if let Err(error) = sys::remove_if_exists(path) {
+            tracing::warn!(%error, "cannot remove a deleted file");
+        }
+    }
+}
+
+fn remove_folder(path: &Path) {
+    match sys::remove_dir_all(path) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            tracing::warn!(path = %path.display(), %error, "cannot remove a deleted partition");
+        }
+        _ => {}
     }
 }

@@ -13,27 +13,33 @@ mod abort_check;
 mod checkpoint;
 mod cleaner;
 mod config;
+mod corruption;
 mod dir;
+mod dir_log;
 mod dir_options;
+mod disk_operations;
+mod disk_status;
 mod disk_watch;
 mod error;
 mod fetch;
 mod files;
-mod flaw;
+mod folder_names;
 mod index;
-mod index_files;
 mod janitor;
+mod last_run;
 mod leader_epochs;
 mod loader;
+mod local_log;
 mod log;
 mod log_dir;
+mod log_parts;
 mod log_range;
 mod meta_properties;
 mod next_producer_id;
 mod offset_index;
 mod offsets;
 mod partition_metadata;
-mod pending;
+mod pending_writes;
 mod producer_snapshot;
 mod producer_state;
 mod replay;
@@ -44,6 +50,7 @@ mod scan;
 mod segment;
 mod segments;
 mod stop_summary;
+mod swap_steps;
 mod sys;
 mod tail;
 #[cfg(test)]
@@ -52,9 +59,7 @@ mod time_index;
 mod tombstones;
 mod transaction_index;
 mod verification;
-mod vouching;
 mod write_queue;
-mod writer;
 mod writers;
 
 pub use cleaner::options::CleanerOptions;
@@ -63,24 +68,27 @@ pub use cleaner::round::CleanReport;
 pub use cleaner::splice::{refill_for, splice};
 pub use cleaner::{CleanerStatus, Cleaning, LogCleaner};
 pub use config::LogConfig;
+pub use corruption::{CorruptRange, Damage, Fit, Patch};
 pub use dir::OnOffline;
+pub use disk_status::DiskStatus;
 pub use disk_watch::DiskWatch;
 pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
-pub use flaw::{Damage, Fit, Flaw, Patch};
 pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
-pub use log::succession::Succession;
 pub use log::{
-    Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
+    AbortIndexes, Appended, Appender, Log, LogChecker, LogCompaction, LogEpochs, LogFlusher,
+    LogLifecycle, LogPosition, LogProducers, LogReader, LogRetention, LogSegments, LogStart,
+    LogSuffix, LogTruncator, LogWriter, OnWritten, RetentionOutcome, SegmentStatus, Succession,
+    TimeLookup, TimestampedOffset,
 };
 pub use log_dir::{
     FailedLog, KeptLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, OpenKeptLog,
     RemoteStart, Strays,
 };
-pub use log_range::{LogPosition, LogRange};
+pub use log_range::LogRange;
 pub use offsets::LogOffsets;
 pub use producer_snapshot::{SnapshotProducer, first_open_offset};
-pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
+pub use producer_state::{BatchMetadata, IMPORTED_PRODUCER, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;
 pub use tail::TailBudget;
 pub use tombstones::Tombstones;

@@ -1,10 +1,10 @@
 //! Loads a partition directory, and recovers it after a crash (L-20…L-26).
 
 mod epochs;
+mod listing;
 mod recover;
 mod removal;
 mod swap;
-mod tidy;
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -16,7 +16,7 @@ use strandline_types::{Offset, TopicId, TopicPartition};
 use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::leader_epochs::LeaderEpochs;
-use crate::log::LogParts;
+use crate::log_parts::LogParts;
 use crate::offsets::LogOffsets;
 use crate::producer_state::ProducerState;
 use crate::replay::{self, Extent};
@@ -26,8 +26,8 @@ use crate::stop_summary::StopSummary;
 use crate::sys;
 use recover::{Checked, Recovery};
 
+pub(crate) use listing::{modified_ms, names, segment_bases};
 pub(crate) use removal::{remove_segments, truncate_segment};
-pub(crate) use tidy::{modified_ms, names, segment_bases};
 
 /// The inputs for loading a partition.
 pub(crate) struct LoadRequest<'r> {
@@ -97,7 +97,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let folder = Arc::clone(&request.folder);
     removal::flush_interrupted(&folder)?;
     swap::finish_swaps(&folder)?;
-    let bases = tidy::segment_bases(&folder)?;
+    let bases = listing::segment_bases(&folder)?;
     let mut loaded = load_segments(&request, &bases)?;
     let closed_at =
         (request.is_clean && request.is_recovery_point_known).then_some(request.recovery_point);
@@ -184,7 +184,7 @@ impl LoadedSegments {
     fn extents(&self) -> Vec<Extent> {
         self.segments
             .with_ends(self.log_end)
-            .map(Extent::of)
+            .map(|(segment, end)| Extent::of(segment, end))
             .collect()
     }
 }
@@ -194,7 +194,7 @@ fn start_empty(folder: &Path, base: Offset) -> Result<LoadedSegments, LogError> 
     sys::open(&path, true).map_err(|e| LogError::io("create", path, e))?;
     let segments = Segments::new(
         VecDeque::new(),
-        Segment::new(base, tidy::modified_ms(folder), 0),
+        Segment::new(base, listing::modified_ms(folder), 0),
     );
     Ok(LoadedSegments {
         segments,
@@ -313,7 +313,7 @@ impl Loading<'_> {
             .segments
             .iter()
             .zip(self.bases.iter().skip(1).copied())
-            .map(Extent::of)
+            .map(|(segment, end)| Extent::of(segment, end))
             .collect();
         let recovery = Recovery {
             folder: &request.folder,
@@ -369,7 +369,7 @@ fn load_producers(
 ) -> Result<ProducerState, LogError> {
     let extents = loaded.extents();
     let bases: Vec<Offset> = extents.iter().map(|e| e.base).collect();
-    let snapshot = tidy::newest_snapshot(&request.folder, loaded.log_end, &bases)?;
+    let snapshot = listing::newest_snapshot(&request.folder, loaded.log_end, &bases)?;
     match loaded.producers.take() {
         Some(producers) => Ok(producers),
         None => replay::producers_at(&request.folder, &extents, snapshot, loaded.log_end),

@@ -6,6 +6,7 @@ mod folders;
 mod kept;
 mod load;
 mod moving;
+mod relocate;
 mod restore;
 mod space;
 mod standing;
@@ -27,23 +28,23 @@ use crate::config::LogConfig;
 use crate::dir::{DirShared, OnOffline};
 pub use crate::dir_options::LogDirOptions;
 use crate::error::{LogError, StorageFault};
-use crate::leader_epochs::LeaderEpochs;
+use crate::folder_names::marked_name;
 use crate::loader;
-use crate::log::{Log, LogParts, marked_name};
+use crate::log::Log;
+use crate::log_parts::LogParts;
 use crate::next_producer_id::NextProducerId;
-use crate::offsets::LogOffsets;
-use crate::pending::Operation;
-use crate::producer_state::ProducerState;
+
+use crate::disk_operations::Operation;
+
 use crate::reserve::DiskReserve;
-use crate::segment::{Segment, SegmentFile};
-use crate::segments::Segments;
+use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::tail::TailBudget;
 pub use kept::{KeptLog, OpenKeptLog};
 pub use load::{FailedLog, LoadedLogs};
 
-use crate::janitor::{Janitor, Task};
-use crate::vouching::{self, LastRun};
+use crate::janitor::Task;
+use crate::last_run::{self, LastRun};
 use crate::{meta_properties, partition_metadata, sys, writers};
 
 pub use moving::{LogMove, MoveProgress};
@@ -120,7 +121,7 @@ impl LogDir {
         dir.spawn("log-standby", move || writers::run(&writer))?;
         dir.spawn("log-janitor", move || {
             // Without this thread, nothing would be flushed or removed.
-            let run = AssertUnwindSafe(|| Janitor::run(&shared));
+            let run = AssertUnwindSafe(|| shared.janitor.run());
             if catch_unwind(run).is_err() {
                 let source = io::Error::other("the background thread panicked");
                 shared.go_offline("use", shared.path.to_path_buf(), source);
@@ -170,7 +171,7 @@ impl LogDir {
     ///
     /// Returns false for a restored backup, a copied disk, or after a power loss, until the broker
     /// has checked the bucket ([`LogDir::begin_run`]).
-    pub fn vouches(&self, broker_epoch: Option<i64>) -> bool {
+    pub fn is_complete(&self, broker_epoch: Option<i64>) -> bool {
         let Some(run) = &self.last_run else {
             // A new directory cannot have lost any records.
             return !self.was_used;
@@ -181,15 +182,15 @@ impl LogDir {
         is_newest && is_whole && !self.power_was_lost && run.matches(self.path(), self.was_clean)
     }
 
-    /// Records the broker epoch of this run. Set `vouches` if no records can be missing, or if the
+    /// Records the broker epoch of this run. Set `is_complete` if no records can be missing, or if the
     /// logs were already compared with the bucket. If this call fails, the next startup compares
     /// them with the bucket.
-    pub fn begin_run(&self, broker_epoch: i64, vouches: bool) -> Result<(), LogError> {
+    pub fn begin_run(&self, broker_epoch: i64, is_complete: bool) -> Result<(), LogError> {
         self.shared.check_running()?;
-        if self.power_was_lost && vouches {
+        if self.power_was_lost && is_complete {
             meta_properties::forget_power_loss(self.path())?;
         }
-        vouching::begin_run(self.path(), broker_epoch, vouches)
+        last_run::begin_run(self.path(), broker_epoch, is_complete)
     }
 
     /// Returns the first unallocated producer id according to this directory. `known` is the value
@@ -200,7 +201,9 @@ impl LogDir {
         // from such an id could exhaust the id space.
         let limit = noted.saturating_add(MAX_LOST_PRODUCER_IDS);
         let logs = self.logs();
-        let ids = logs.iter().filter_map(|log| log.highest_producer_id(limit));
+        let ids = logs
+            .iter()
+            .filter_map(|log| log.producers().highest_id(limit));
         ids.max().map_or(noted, |id| noted.max(id + 1))
     }
 
@@ -212,7 +215,7 @@ impl LogDir {
 
     /// Returns true if the machine restarted without a clean shutdown, so unflushed data may be
     /// lost. Killing only the process loses no written data. Stays true across restarts until
-    /// [`LogDir::begin_run`] is called with `vouches` set.
+    /// [`LogDir::begin_run`] is called with `is_complete` set.
     pub fn power_was_lost(&self) -> bool {
         self.power_was_lost
     }
@@ -241,12 +244,14 @@ impl LogDir {
 
     /// Returns the log of a partition.
     pub fn log(&self, partition: &TopicPartition) -> Option<Arc<Log>> {
-        self.shared.logs.read().get(partition).cloned()
+        let entry = self.shared.logs.read().get(partition).cloned();
+        entry.and_then(Log::of_entry)
     }
 
     /// Returns all logs in arbitrary order.
     pub fn logs(&self) -> Vec<Arc<Log>> {
-        self.shared.all_logs()
+        let entries = self.shared.all_logs();
+        entries.into_iter().filter_map(Log::of_entry).collect()
     }
 
     /// Returns the number of logs.
@@ -265,7 +270,7 @@ impl LogDir {
         self.shared.check_running()?;
         self.shared.write_stale_checkpoints()?;
         let folder: Arc<Path> = self.path().join(partition.to_string()).into();
-        let _running = self.shared.pending.begin(Operation::Write);
+        let _running = self.shared.operations.begin(Operation::Write);
         // Hold the lock so that two threads cannot create the same log.
         let mut logs = self.shared.logs.write();
         match sys::create_dir(&folder) {
@@ -284,32 +289,9 @@ impl LogDir {
             return Err(error);
         }
         let now_ms = loader::modified_ms(&path);
-        let active = Segment::new(0, now_ms, crate::log::jitter(config.segment_jitter_ms));
-        let parts = LogParts {
-            partition: partition.clone(),
-            topic_id,
-            folder,
-            config,
-            segments: Segments::new(std::collections::VecDeque::new(), active),
-            producers: ProducerState::default(),
-            epochs: LeaderEpochs::default(),
-            offsets: LogOffsets {
-                log_start: 0,
-                local_log_start: 0,
-                last_stable: 0,
-                high_watermark: 0,
-                written_end: 0,
-                log_end: 0,
-            },
-            recovery_point: 0,
-            cleaned_to: None,
-            // A clean shutdown must flush `partition.metadata`.
-            is_changed: true,
-            is_log_start_known: true,
-            hidden_start: None,
-        };
+        let parts = LogParts::empty(partition.clone(), topic_id, folder, config, now_ms);
         let log = Log::assemble(parts, &self.shared);
-        logs.insert(partition, Arc::clone(&log));
+        logs.insert(partition, log.clone());
         self.shared.note_change();
         Ok(log)
     }
@@ -339,7 +321,7 @@ impl LogDir {
     /// retries the write. Any other error takes the directory offline.
     pub fn checkpoint(&self) -> Result<(), LogError> {
         self.shared.check_running()?;
-        let _running = self.shared.pending.begin(Operation::Flush);
+        let _running = self.shared.operations.begin(Operation::Flush);
         self.shared.write_checkpoints().inspect_err(|error| {
             self.shared.release_reserve_if_full(error);
             if !error.is_transient() {
@@ -376,9 +358,13 @@ impl LogDir {
             let files = &self.shared.files;
             files.with_eviction(|| sys::sync_file_system(self.path()))?;
         } else {
-            changed.iter().try_for_each(|log| log.flush_closed())?;
+            changed
+                .iter()
+                .try_for_each(|log| log.flusher().flush_closed())?;
         }
-        changed.iter().for_each(|log| log.mark_fully_flushed());
+        changed
+            .iter()
+            .for_each(|log| log.flusher().mark_fully_flushed());
         self.shared.note_change(); // never skip the final checkpoints
         self.shared.write_checkpoints()?;
         self.put_clean_marker()
@@ -396,7 +382,9 @@ impl LogDir {
             );
             return Ok(());
         }
-        if let Err(error) = StopSummary::of(&self.shared.all_logs()).write(self.path()) {
+        let logs = self.logs();
+        let summary = StopSummary::of(logs.iter().map(|log| &*log.local));
+        if let Err(error) = summary.write(self.path()) {
             tracing::warn!(
                 %error,
                 "cannot write the segment summary; the next startup will check every segment"
@@ -408,7 +396,7 @@ impl LogDir {
 
     /// Closes the files of all logs in parallel. Returns the logs that had changed.
     fn close_files(&self) -> Result<Vec<Arc<Log>>, LogError> {
-        let logs = Mutex::new(self.shared.all_logs());
+        let logs = Mutex::new(self.logs());
         let changed = Mutex::new(Vec::new());
         let failed = Mutex::new(Ok(()));
         std::thread::scope(|scope| {
@@ -416,7 +404,7 @@ impl LogDir {
                 scope.spawn(|| {
                     loop {
                         let Some(log) = logs.lock().pop() else { return };
-                        match log.close_files() {
+                        match log.lifecycle().close_files() {
                             Ok(true) => changed.lock().push(log),
                             Ok(false) | Err(LogError::Deleted(_)) => {}
                             Err(error) => *failed.lock() = Err(error),
@@ -559,7 +547,9 @@ mod tests {
             dir.checkpoint().unwrap();
             assert_eq!(starts().unwrap(), lines);
         }
-        let appended = log.append_as_leader(BatchSpec::default().build(), 0, 0);
+        let appended = log
+            .appender()
+            .append_as_leader(BatchSpec::default().build(), 0, 0);
         appended.unwrap();
         let end = log.log_end_offset();
         log.set_high_watermark(end);
@@ -567,11 +557,11 @@ mod tests {
         assert_ne!(full.0, empty.0);
         assert!(full.1.ends_with(&format!(" {end}\n")), "{}", full.1);
         assert_eq!(file(), full);
-        log.set_log_start_offset(1).unwrap();
+        log.start().advance_to(1).unwrap();
         dir.checkpoint().unwrap();
         assert!(starts().unwrap().ends_with("\nt 0 1\n"));
         // Recreate the log. Its offsets start at 0 again.
-        log.delete().unwrap();
+        log.lifecycle().delete().unwrap();
         create(&dir);
         assert_eq!(file().1, empty.1);
     }
@@ -596,7 +586,9 @@ mod tests {
                         count,
                         ..BatchSpec::default()
                     };
-                    log.append_as_leader(batch.build(), 0, 0).unwrap();
+                    log.appender()
+                        .append_as_leader(batch.build(), 0, 0)
+                        .unwrap();
                     for offset in 1..=Offset::from(count) {
                         log.set_high_watermark(offset);
                         // Give the other thread time to start a checkpoint that includes this
@@ -625,13 +617,13 @@ mod tests {
         let logs = dirs.each_ref().map(|dir| create(dir));
         for log in &logs {
             let batch = BatchSpec::default().build();
-            log.append_as_leader(batch, 0, 0).unwrap();
+            log.appender().append_as_leader(batch, 0, 0).unwrap();
         }
         let both = budget.used_bytes();
         let source = std::io::ErrorKind::StorageFull.into();
         let path = folders[0].path().into();
         dirs[0].shared.go_offline("write", path, source);
         assert_eq!(budget.used_bytes() * 2, both);
-        assert!(logs[1].read(0, 1, Offset::MAX, true).is_ok());
+        assert!(logs[1].reader().read(0, 1, Offset::MAX, true).is_ok());
     }
 }

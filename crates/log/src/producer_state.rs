@@ -11,6 +11,9 @@ use crate::error::AppendError;
 use crate::transaction_index::AbortedTransaction;
 use crate::verification::{AppendChecks, VerificationGuard, VerificationRequest, Verifications};
 
+/// This bit is set in the producer id of an imported batch.
+pub const IMPORTED_PRODUCER: ProducerId = 1 << 62;
+
 /// Number of recent batches tracked per producer.
 pub(crate) const WINDOW: usize = 5;
 
@@ -409,6 +412,12 @@ impl ProducerState {
         let first = |o: Option<&Offset>| o.copied().unwrap_or(Offset::MAX);
         let unstable = first(self.open.keys().next()).min(first(self.unreplicated.keys().next()));
         unstable.min(high_watermark)
+    }
+    /// Returns the producers of the open imported transactions.
+    pub(crate) fn imported_transactions(&self) -> Vec<(ProducerId, ProducerEntry)> {
+        self.open_producers()
+            .filter(|(id, _)| *id >= IMPORTED_PRODUCER)
+            .collect()
     }
 
     pub(crate) fn open_transactions(&self) -> OpenTransactions {

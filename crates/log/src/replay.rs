@@ -31,7 +31,7 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    pub(crate) fn of((segment, end): (&Segment, Offset)) -> Self {
+    pub(crate) fn of(segment: &Segment, end: Offset) -> Self {
         Self {
             base: segment.base_offset,
             size: segment.written_size,

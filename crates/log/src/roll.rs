@@ -67,6 +67,14 @@ pub(crate) fn should_roll(
     (span > i64::from(i32::MAX)).then_some(RollReason::OffsetSpan)
 }
 
+/// Returns a random number in `[0, bound)`.
+pub(crate) fn jitter(bound_ms: i64) -> i64 {
+    if bound_ms <= 0 {
+        return 0;
+    }
+    (strandline_env::random::<u64>() >> 1) as i64 % bound_ms
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

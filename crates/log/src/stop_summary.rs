@@ -8,14 +8,13 @@ use std::collections::HashMap;
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use strandline_types::{Offset, TopicName, TopicPartition};
 
 use crate::error::LogError;
 use crate::index::{Index, IndexEntry};
-use crate::log::Log;
+use crate::local_log::LocalLog;
 use crate::offset_index::OffsetEntry;
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
@@ -150,15 +149,15 @@ pub(crate) struct StopSummary(HashMap<TopicPartition, Vec<SegmentSummary>>);
 
 impl StopSummary {
     /// Summarizes closed logs.
-    pub(crate) fn of(logs: &[Arc<Log>]) -> Self {
-        let of_log = |log: &Arc<Log>| {
+    pub(crate) fn of<'a>(logs: impl Iterator<Item = &'a LocalLog>) -> Self {
+        let of_log = |log: &LocalLog| {
             let state = log.lock_state();
-            let segments = state.segments.with_ends(log.log_end_offset());
+            let segments = state.segments.with_ends(log.offsets.log_end());
             let known = segments
                 .filter_map(|(segment, end)| SegmentSummary::of(&log.folder(), segment, end));
-            (log.partition().clone(), known.collect())
+            (log.partition.clone(), known.collect())
         };
-        Self(logs.iter().map(of_log).collect())
+        Self(logs.map(of_log).collect())
     }
 
     /// Writes the summary to `dir`. Blocks on disk I/O.

@@ -4,3 +4,4 @@ pub(crate) mod batches;
 mod full_disk;
 mod out_of_handles;
 mod power_cut;
+pub(crate) mod threadless;

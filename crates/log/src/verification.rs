@@ -8,7 +8,7 @@ use std::collections::HashMap;
 
 use strandline_types::{ProducerEpoch, ProducerId};
 
-/// A token from [`crate::Log::begin_verification`], valid for one transaction of one producer.
+/// A token from [`crate::LogProducers::begin_verification`], valid for one transaction of one producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerificationGuard(u64);
 
@@ -18,7 +18,7 @@ pub struct AppendChecks {
     /// Reject a transactional batch unless its transaction is open on this partition or `guard` is
     /// valid (P-70, P-74).
     pub must_be_verified: bool,
-    /// The guard from [`crate::Log::begin_verification`], once the coordinator has agreed.
+    /// The guard from [`crate::LogProducers::begin_verification`], once the coordinator has agreed.
     pub guard: Option<VerificationGuard>,
     /// A marker must have a higher epoch than the records of the transaction that it ends (T-42).
     pub marker_epoch_must_rise: bool,

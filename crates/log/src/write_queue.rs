@@ -8,7 +8,7 @@
 //! the idle writer therefore *lingers*: commits do not wake it for up to [`LINGER`]. Any other
 //! append wakes it at once.
 
-mod crew;
+mod writer_pool;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use strandline_env::{Clock, Parallelism};
-use strandline_types::CONSUMER_OFFSETS_TOPIC;
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, TopicPartition};
 
-use crate::log::Log;
+use crate::dir_log::DirLog;
 use crate::reserve::SPACE_RETRY;
-use crew::{Crew, LONG_TURN, Wake};
+use writer_pool::{LONG_TURN, Wake, WriterPool};
 
 /// Maximum consecutive turns for new logs while other logs are waiting.
 const MAX_NEW_IN_A_ROW: usize = 16;
@@ -33,7 +33,7 @@ const SLOW_TURN: Duration = Duration::from_millis(20);
 /// Logs with pending writes. Each log appears at most once, which bounds the queue.
 pub(crate) struct WriteQueue {
     clock: Clock,
-    inner: Mutex<Queued<Arc<Log>>>,
+    inner: Mutex<Queued<Arc<dyn DirLog>>>,
     /// Wakes an idle writer.
     ready: Condvar,
     /// Wakes the standby.
@@ -42,7 +42,7 @@ pub(crate) struct WriteQueue {
 
 /// A writer's exclusive use of one log.
 pub(crate) struct Turn {
-    pub(crate) log: Arc<Log>,
+    pub(crate) log: Arc<dyn DirLog>,
     began: Instant,
 }
 
@@ -60,7 +60,7 @@ struct Queued<T> {
     commits: usize,
     is_lingering: bool,
     is_stopped: bool,
-    crew: Crew,
+    pool: WriterPool,
 }
 
 impl<T> Default for Queued<T> {
@@ -74,7 +74,7 @@ impl<T> Default for Queued<T> {
             commits: 0,
             is_lingering: false,
             is_stopped: false,
-            crew: Crew::default(),
+            pool: WriterPool::default(),
         }
     }
 }
@@ -109,14 +109,14 @@ impl<T> Queued<T> {
     }
 }
 
-fn stores_commits(log: &Log) -> bool {
-    log.partition().topic.as_str() == CONSUMER_OFFSETS_TOPIC
+fn stores_commits(partition: &TopicPartition) -> bool {
+    partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC
 }
 
 impl WriteQueue {
     pub(crate) fn new(clock: Clock) -> Self {
         let mut queued = Queued::default();
-        queued.crew.max_extra = Parallelism::get().log_writers - 1;
+        queued.pool.max_extra = Parallelism::get().log_writers - 1;
         Self {
             clock,
             inner: Mutex::new(queued),
@@ -126,8 +126,8 @@ impl WriteQueue {
     }
 
     /// Adds a log that was not waiting.
-    pub(crate) fn push(&self, log: Arc<Log>) {
-        let is_commit = stores_commits(&log);
+    pub(crate) fn push(&self, log: Arc<dyn DirLog>) {
+        let is_commit = stores_commits(log.partition());
         let mut inner = self.inner.lock();
         if inner.push(log, is_commit) {
             let wake = self.call(&mut inner);
@@ -136,11 +136,11 @@ impl WriteQueue {
         }
     }
 
-    fn call(&self, inner: &mut Queued<Arc<Log>>) -> Wake {
-        inner.crew.observe(inner.new.len() + inner.requeued.len());
+    fn call(&self, inner: &mut Queued<Arc<dyn DirLog>>) -> Wake {
+        inner.pool.observe(inner.new.len() + inner.requeued.len());
         match inner.is_empty() {
             true => Wake::Nothing,
-            false => inner.crew.call(|| self.clock.instant()),
+            false => inner.pool.call(|| self.clock.instant()),
         }
     }
 
@@ -152,27 +152,27 @@ impl WriteQueue {
         };
     }
 
-    /// Lets other logs pass, because the writer of `log` is about to wait for the disk.
-    pub(crate) fn let_others_pass(&self, log: &Log) {
+    /// Lets other logs pass, because the writer of the log with this number is about to wait for the disk.
+    pub(crate) fn let_others_pass(&self, log_number: u64) {
         let mut inner = self.inner.lock();
-        inner.crew.release(log.number());
+        inner.pool.release(log_number);
         self.wake(self.call(&mut inner));
     }
 
-    /// Records that the writer has written `batches` batches to `log`.
-    pub(crate) fn record_write(&self, log: &Log, batches: usize) {
-        if stores_commits(log) {
+    /// Records that the writer has written `batches` batches to `partition`.
+    pub(crate) fn record_write(&self, partition: &TopicPartition, batches: usize) {
+        if stores_commits(partition) {
             self.inner.lock().commits += batches;
         }
     }
 
     /// Requeues a log at the end of its turn. Only its writer may call this, because it wakes no thread.
-    pub(crate) fn requeue(&self, log: Arc<Log>) {
+    pub(crate) fn requeue(&self, log: Arc<dyn DirLog>) {
         self.inner.lock().requeued.push_back(log);
     }
 
     /// Requeues a log after a delay, when the disk may have space again.
-    pub(crate) fn retry_later(&self, log: Arc<Log>) {
+    pub(crate) fn retry_later(&self, log: Arc<dyn DirLog>) {
         let mut inner = self.inner.lock();
         inner.delayed.push(log);
         let until = self.clock.after(SPACE_RETRY);
@@ -189,8 +189,8 @@ impl WriteQueue {
         });
         let mut inner = self.inner.lock();
         match last {
-            Some(log) => inner.crew.release(log),
-            None => inner.crew.is_called = false,
+            Some(log) => inner.pool.release(log),
+            None => inner.pool.is_called = false,
         }
         while !inner.is_stopped {
             let log = self.take(&mut inner, now);
@@ -198,39 +198,39 @@ impl WriteQueue {
             if let Some(log) = log {
                 return Some(Turn { log, began: now });
             }
-            if inner.retry_at.is_none() && inner.crew.retire() {
+            if inner.retry_at.is_none() && inner.pool.retire() {
                 break;
             }
             let until = match inner.start_lingering() {
                 true => Some(now + LINGER),
                 false => inner.retry_at,
             };
-            inner.crew.idle += 1;
+            inner.pool.idle += 1;
             match until {
                 None => self.ready.wait(&mut inner),
                 Some(at) => {
                     self.clock.wait_until(&self.ready, &mut inner, at);
                 }
             }
-            inner.crew.idle -= 1;
-            (inner.is_lingering, inner.crew.is_called) = (false, false);
+            inner.pool.idle -= 1;
+            (inner.is_lingering, inner.pool.is_called) = (false, false);
             now = self.clock.instant();
         }
         None
     }
 
     /// Takes the next log, unless another writer will soon be free for it.
-    fn take(&self, inner: &mut Queued<Arc<Log>>, now: Instant) -> Option<Arc<Log>> {
+    fn take(&self, inner: &mut Queued<Arc<dyn DirLog>>, now: Instant) -> Option<Arc<dyn DirLog>> {
         if inner.retry_at.take_if(|at| *at <= now).is_some() {
             inner.requeued.extend(inner.delayed.drain(..));
         }
-        inner.crew.observe(inner.new.len() + inner.requeued.len());
-        if !inner.crew.may_start(|| self.clock.instant()) {
+        inner.pool.observe(inner.new.len() + inner.requeued.len());
+        if !inner.pool.may_start(|| self.clock.instant()) {
             return None;
         }
         let log = inner.pop()?;
         if !log.is_slow() {
-            inner.crew.start_short(log.number(), now);
+            inner.pool.start_short(log.number(), now);
         }
         Some(log)
     }
@@ -240,16 +240,16 @@ impl WriteQueue {
     pub(crate) fn wait_for_vacancy(&self) -> bool {
         let mut inner = self.inner.lock();
         while !inner.is_stopped {
-            if std::mem::take(&mut inner.crew.has_vacancy) {
+            if std::mem::take(&mut inner.pool.has_vacancy) {
                 return true;
             }
-            if !inner.crew.is_watching {
+            if !inner.pool.is_watching {
                 self.standby.wait(&mut inner);
                 continue;
             }
             let until = self.clock.after(LONG_TURN);
             self.clock.wait_until(&self.standby, &mut inner, until);
-            inner.crew.is_watching = false;
+            inner.pool.is_watching = false;
             self.wake(self.call(&mut inner));
         }
         false
@@ -257,15 +257,15 @@ impl WriteQueue {
 
     /// Records that a new writer could not be started.
     pub(crate) fn cancel_writer(&self) {
-        let crew = &mut self.inner.lock().crew;
-        crew.writers -= 1;
-        (crew.is_called, crew.is_watching) = (false, true);
+        let pool = &mut self.inner.lock().pool;
+        pool.writers -= 1;
+        (pool.is_called, pool.is_watching) = (false, true);
     }
 
     /// Returns the number of logs that wait or are being written.
     pub(crate) fn len(&self) -> usize {
         let inner = self.inner.lock();
-        inner.new.len() + inner.requeued.len() + inner.crew.writers - inner.crew.idle
+        inner.new.len() + inner.requeued.len() + inner.pool.writers - inner.pool.idle
     }
 
     pub(crate) fn stop(&self) {

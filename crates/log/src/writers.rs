@@ -1,12 +1,12 @@
 //! The threads that write a directory's logs. The standby starts a writer whenever the queue needs
-//! one. `write_queue/crew.rs` decides when that is.
+//! one. `write_queue/writer_pool.rs` decides when that is.
 
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::dir::DirShared;
-use crate::writer;
+use crate::disk_operations::Operation;
 
 /// Pause after a thread could not be started.
 const START_RETRY: Duration = Duration::from_millis(100);
@@ -24,7 +24,7 @@ pub(crate) fn run(dir: &Arc<DirShared>) {
             let writer = std::thread::Builder::new().name("log-writer".into());
             let started = writer.spawn_scoped(scope, || {
                 WRITES.set(Arc::as_ptr(dir).addr());
-                writer::run(dir);
+                write_logs(dir);
             });
             if let Err(error) = started {
                 if !std::mem::replace(&mut is_logged, true) {
@@ -35,6 +35,20 @@ pub(crate) fn run(dir: &Arc<DirShared>) {
             }
         }
     });
+}
+
+/// Serves logs until the queue no longer needs this writer.
+fn write_logs(dir: &DirShared) {
+    let mut items = Vec::new();
+    let mut last = None;
+    while let Some(turn) = dir.queue.next_turn(last.take()) {
+        let log = &last.insert(turn).log;
+        let _running = dir.operations.begin(Operation::Write);
+        if dir.reserve.is_full() {
+            dir.reserve.refresh();
+        }
+        log.write_turn(&mut items);
+    }
 }
 
 /// Returns `true` if the calling thread is a writer of `dir`.

@@ -85,7 +85,7 @@ fn clean(log: &Arc<Log>, now_ms: i64) -> Option<CleanReport> {
 
 /// Rolls the active segment and cleans the log.
 fn roll_and_clean(fixture: &Fixture, now_ms: i64) -> CleanReport {
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     clean(fixture.log(), now_ms).expect("a round")
 }

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use strandline_log::LogRange;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -73,17 +74,17 @@ fn load_and_read(fixture: &mut Fixture) {
     assert!(offsets.local_log_start <= offsets.log_end);
     let mut at = offsets.local_log_start;
     while at < offsets.log_end {
-        let Ok(read) = log.read(at, 300, Offset::MAX, true) else {
+        let Ok(read) = log.reader().read(at, 300, Offset::MAX, true) else {
             break;
         };
         assert!(read.end_offset > at);
         at = read.end_offset;
     }
-    drop(log.offset_for_timestamp(1000, Offset::MAX));
-    drop(log.max_timestamp_record());
-    drop(log.aborted_transactions(0, Offset::MAX));
+    drop(log.time_lookup().offset_for_timestamp(1000, Offset::MAX));
+    drop(log.time_lookup().max_timestamp_record());
+    drop(log.aborts().aborted_transactions(0, Offset::MAX));
     let mut from = 0;
-    while let Ok(Some(range)) = log.range_from(from, Offset::MAX) {
+    while let Ok(Some(range)) = LogRange::of(log, from, Offset::MAX) {
         assert!(range.next_offset > from);
         drop((range.producer_snapshot(), range.aborted_transactions()));
         if let Ok(Some(damage)) = range.find_damage() {

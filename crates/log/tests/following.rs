@@ -65,7 +65,10 @@ struct Replicas {
 
 /// Reads batches starting at `from`, as a follower receives them.
 fn fetch(log: &Log, from: Offset, max_bytes: usize) -> Vec<Batch> {
-    let read = log.read(from, max_bytes, Offset::MAX, true).unwrap();
+    let read = log
+        .reader()
+        .read(from, max_bytes, Offset::MAX, true)
+        .unwrap();
     let batches = read.batches().unwrap().into_iter();
     let copies = batches.map(|batch| Batch::from_bytes(batch.to_bytes()).unwrap());
     copies.collect()
@@ -81,14 +84,16 @@ impl Replicas {
     }
 
     fn append(&self, batch: Batch) -> Result<(), AppendError> {
-        self.leader().append_as_leader(batch, self.epoch, 0)?;
+        self.leader()
+            .appender()
+            .append_as_leader(batch, self.epoch, 0)?;
         self.all[0].written();
         Ok(())
     }
 
     /// Returns the next sequence number of a producer, and whether it has an open transaction.
     fn producer(&self, id: i64) -> (i32, bool) {
-        let producers = self.leader().producers();
+        let producers = self.leader().producers().entries();
         producers.get(&id).map_or((0, false), |p| {
             let next = p.batches().last().map_or(0, |_| p.last_sequence() + 1);
             (next, p.current_txn_first_offset >= 0)
@@ -130,7 +135,7 @@ impl Replicas {
             Step::SwitchLeader => self.switch_leader(),
             Step::Roll { leader } => {
                 let which = usize::from(!leader);
-                self.all[which].log().roll(0).unwrap();
+                self.all[which].log().appender().roll(0).unwrap();
             }
             Step::Restart { leader, clean } => {
                 let replica = &mut self.all[usize::from(!leader)];
@@ -151,31 +156,41 @@ impl Replicas {
             return;
         }
         for batch in fetch(self.leader(), from, max_bytes) {
-            self.follower().append_as_follower(batch, 0).unwrap();
+            self.follower()
+                .appender()
+                .append_as_follower(batch, 0)
+                .unwrap();
         }
         self.all[1].written();
     }
 
     fn switch_leader(&mut self) {
-        self.leader().end_leadership(self.epoch);
+        self.leader().epochs().end_leadership(self.epoch);
         let stale = Spec::default().build();
-        let refused = self.leader().append_as_leader(stale, self.epoch, 0);
+        let refused = self
+            .leader()
+            .appender()
+            .append_as_leader(stale, self.epoch, 0);
         assert!(matches!(refused, Err(AppendError::LeadershipOver { .. })));
         self.all.swap(0, 1);
         self.epoch += 1;
-        self.leader().begin_leadership(self.epoch).unwrap();
+        self.leader().epochs().begin_leadership(self.epoch).unwrap();
         // F-23: the follower truncates to where its last epoch ends on the leader, and repeats this
         // until the logs agree.
-        while let Some(epoch) = self.follower().latest_epoch() {
-            let end = self.leader().end_offset_for_epoch(epoch);
+        while let Some(epoch) = self.follower().epochs().latest() {
+            let end = self.leader().epochs().end_offset_for(epoch);
             let from = if end.epoch == epoch {
                 end.end_offset
             } else {
-                let local = self.follower().end_offset_for_epoch(end.epoch);
+                let local = self.follower().epochs().end_offset_for(end.epoch);
                 local.end_offset.min(end.end_offset).max(0)
             };
             let before = self.follower().log_end_offset();
-            let after = self.follower().truncate_to(from.min(before)).unwrap();
+            let after = self
+                .follower()
+                .truncator()
+                .truncate_to(from.min(before))
+                .unwrap();
             assert!(after <= from.max(0) && after <= before);
             if end.epoch == epoch || after == before || after == 0 {
                 break;
@@ -190,13 +205,13 @@ impl Replicas {
         assert!(end <= leader.log_end_offset());
         let mut at = 0;
         while at < end {
-            let theirs = leader.read(at, 1, end, true).unwrap();
-            let ours = follower.read(at, 1, end, true).unwrap();
+            let theirs = leader.reader().read(at, 1, end, true).unwrap();
+            let ours = follower.reader().read(at, 1, end, true).unwrap();
             assert_eq!(bytes_of(&ours), bytes_of(&theirs), "offset {at}");
             assert!(ours.end_offset > at);
             at = ours.end_offset;
         }
-        let aborted = |log: &Log| log.aborted_transactions(0, end).unwrap();
+        let aborted = |log: &Log| log.aborts().aborted_transactions(0, end).unwrap();
         let below = |log: &Log| {
             let mut aborted = aborted(log);
             aborted.retain(|a| a.last_offset < end);
@@ -205,8 +220,8 @@ impl Replicas {
         assert_eq!(below(follower), below(leader));
         if end == leader.log_end_offset() {
             assert_eq!(follower.last_stable_offset(), leader.last_stable_offset());
-            for (id, theirs) in leader.producers() {
-                let ours = &follower.producers()[&id];
+            for (id, theirs) in leader.producers().entries() {
+                let ours = &follower.producers().entries()[&id];
                 assert_eq!(ours.last_sequence(), theirs.last_sequence());
                 assert_eq!(
                     ours.current_txn_first_offset,
@@ -216,8 +231,8 @@ impl Replicas {
         }
         for offset in 0..end {
             assert_eq!(
-                follower.epoch_for_offset(offset),
-                leader.epoch_for_offset(offset)
+                follower.epochs().epoch_for_offset(offset),
+                leader.epochs().epoch_for_offset(offset)
             );
         }
     }
@@ -230,7 +245,7 @@ fn run(steps: &[Step], tail: usize) {
     };
     let all = [(), ()].map(|()| Fixture::new(config.clone(), tail));
     let mut replicas = Replicas { all, epoch: 0 };
-    replicas.leader().begin_leadership(0).unwrap();
+    replicas.leader().epochs().begin_leadership(0).unwrap();
     for step in steps {
         replicas.take(step);
         replicas.check();
@@ -260,24 +275,24 @@ fn follower_rejects_overlapping_and_corrupt_batches() {
     let log = fixture.log();
     let mut batch = Spec::count(3).build();
     batch.set_offset_and_epoch(0, 7);
-    log.append_as_follower(batch.clone(), 0).unwrap();
-    assert_eq!(log.latest_epoch(), Some(7));
-    let again = log.append_as_follower(batch.clone(), 0);
+    log.appender().append_as_follower(batch.clone(), 0).unwrap();
+    assert_eq!(log.epochs().latest(), Some(7));
+    let again = log.appender().append_as_follower(batch.clone(), 0);
     assert!(matches!(again, Err(AppendError::InvalidBatch(_))));
     let mut bytes = batch.to_bytes().to_vec();
     *bytes.last_mut().unwrap() ^= 1;
     let damaged = Batch::from_bytes(bytes.into()).unwrap();
-    let refused = log.append_as_follower(damaged, 0);
+    let refused = log.appender().append_as_follower(damaged, 0);
     assert!(matches!(refused, Err(AppendError::Batch(_))));
     fixture.written();
-    assert_eq!(log.truncate_to(10).unwrap(), 3);
+    assert_eq!(log.truncator().truncate_to(10).unwrap(), 3);
     assert!(matches!(
-        log.truncate_to(-1),
+        log.truncator().truncate_to(-1),
         Err(LogError::OffsetOutOfRange { .. })
     ));
     // The whole batch that holds the offset is removed.
-    assert_eq!(log.truncate_to(1).unwrap(), 0);
-    log.append_as_follower(batch, 0).unwrap();
+    assert_eq!(log.truncator().truncate_to(1).unwrap(), 0);
+    log.appender().append_as_follower(batch, 0).unwrap();
     assert_eq!(log.log_end_offset(), 3);
 }
 
@@ -293,9 +308,13 @@ fn follower_does_not_treat_compaction_gaps_as_data_loss() {
     for place in 0..30 {
         let mut batch = Spec::count(3).build();
         batch.set_offset_and_epoch(place * 10, 7);
-        fixture.log().append_as_follower(batch, 0).unwrap();
+        fixture
+            .log()
+            .appender()
+            .append_as_follower(batch, 0)
+            .unwrap();
     }
-    assert!(fixture.log().active_base_offset() > 0);
+    assert!(fixture.log().segments().active_base_offset() > 0);
     fixture.reopen_after_crash();
     assert_eq!(fixture.log().log_end_offset(), 293);
     assert_eq!(fetch(fixture.log(), 0, usize::MAX).len(), 30);
@@ -310,7 +329,11 @@ fn a_marker_that_was_emptied_begins_no_transaction() {
     };
     let mut batch = marker.to_batch(1, 5, 1000).unwrap().emptied();
     batch.set_offset_and_epoch(0, 7);
-    fixture.log().append_as_follower(batch, 0).unwrap();
+    fixture
+        .log()
+        .appender()
+        .append_as_follower(batch, 0)
+        .unwrap();
     fixture.written();
     assert_eq!(fixture.log().offsets().last_stable, 1);
 }
@@ -327,7 +350,7 @@ fn a_damaged_log_is_not_truncated() {
         .open(fixture.file(0, "log"))
         .unwrap();
     std::os::unix::fs::FileExt::write_all_at(&file, &[0xff; 4], 8).unwrap();
-    let refused = fixture.log().truncate_to(7);
+    let refused = fixture.log().truncator().truncate_to(7);
     assert!(matches!(refused, Err(LogError::Corrupt { .. })));
     assert!(!fixture.log().is_offline());
     assert_eq!(fixture.log().log_end_offset(), 9);
@@ -364,23 +387,29 @@ fn truncation_is_safe_with_concurrent_flushes_and_reads() {
     let mut fixture = Fixture::new(small(), 0);
     let log = Arc::clone(fixture.log());
     // Flushes and reads may fail during a truncation.
-    let flushes = Repeated::begin(&log, |log| drop(log.flush()));
+    let flushes = Repeated::begin(&log, |log| drop(log.flusher().flush()));
     let read = |log: &Log| {
         for offset in 0..30 {
-            let _ = log.read_from_files(offset, 100, i64::MAX, true);
+            let _ = log.reader().read_from_files(offset, 100, i64::MAX, true);
         }
     };
     let readers = [(); 2].map(|()| Repeated::begin(&log, read));
     for round in 0..150 {
         for _ in 0..30 {
-            log.append_as_leader(Spec::count(1).build(), 0, 0).unwrap();
+            log.appender()
+                .append_as_leader(Spec::count(1).build(), 0, 0)
+                .unwrap();
         }
         fixture.written();
-        log.truncate_to(if round % 2 == 0 { 0 } else { 5 }).unwrap();
+        log.truncator()
+            .truncate_to(if round % 2 == 0 { 0 } else { 5 })
+            .unwrap();
         assert!(log.recovery_point() <= log.log_end_offset(), "{round}");
     }
     for _ in 0..30 {
-        log.append_as_leader(Spec::count(1).build(), 0, 0).unwrap();
+        log.appender()
+            .append_as_leader(Spec::count(1).build(), 0, 0)
+            .unwrap();
     }
     fixture.written();
     let end = log.log_end_offset();

@@ -351,6 +351,7 @@ impl World {
         let read = self
             .fixture
             .log()
+            .reader()
             .read(at, max_bytes, upper, min_one)
             .unwrap();
         let mut want = Vec::new();
@@ -378,7 +379,7 @@ impl World {
                 self.append(*count, *value_size, *producer);
             }
             Step::Roll => {
-                self.fixture.log().roll(0).unwrap();
+                self.fixture.log().appender().roll(0).unwrap();
             }
             Step::Retain { bytes } => {
                 self.fixture.written();
@@ -386,9 +387,9 @@ impl World {
                 let mut config = self.fixture.config.clone();
                 config.retention_bytes = *bytes;
                 log.update_config(config);
-                let outcome = log.apply_retention(0, None).unwrap();
+                let outcome = log.retention().apply(0, None).unwrap();
                 assert!(outcome.log_start_offset >= self.start);
-                let left = log.size_in_bytes();
+                let left = log.segments().size_in_bytes();
                 assert!(left < *bytes as u64 + 2000 || left == 0);
                 let at_border = self
                     .history
@@ -408,7 +409,7 @@ impl World {
                 self.fixture.written();
                 let span = (self.end() - self.start) as u64;
                 let to = self.start + (span * u64::from(*part) / 255) as i64;
-                self.start = self.fixture.log().delete_records_to(to).unwrap();
+                self.start = self.fixture.log().start().delete_records_to(to).unwrap();
                 assert_eq!(self.start, to);
             }
             Step::Checkpoint => {
@@ -416,7 +417,7 @@ impl World {
                 self.checkpointed_start = self.start;
             }
             Step::Flush => {
-                self.fixture.log().flush().unwrap();
+                self.fixture.log().flusher().flush().unwrap();
             }
             Step::CloseAndOpen => {
                 self.fixture.reopen_cleanly();
@@ -502,7 +503,7 @@ fn kr1_every_record_is_counted_over_many_tiny_segments_at_every_fetch_size() {
             });
         }
         world.fixture.written();
-        assert!(world.fixture.log().segment_count() > 50);
+        assert!(world.fixture.log().segments().count() > 50);
         for max_bytes in [1, 61, 100, 333, 699, 700, 701, 5000, 1 << 20] {
             world.count_all(max_bytes);
         }

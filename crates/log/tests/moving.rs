@@ -3,20 +3,28 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use strandline_log::{CleanerOptions, Log, LogCleaner, LogConfig, LogDir, LogError, LogMove};
+use strandline_log::{
+    CleanerOptions, Log, LogCleaner, LogConfig, LogDir, LogError, LogMove, LogRange,
+};
 use tempfile::TempDir;
 
 use crate::support::{Fixture, Spec, bytes_of, partition, small};
 
 /// Opens a second log directory that shares the fixture's tail budget.
-fn second(fixture: &Fixture) -> (TempDir, Arc<LogDir>) {
+/// The log directory to which a log moves.
+struct Target {
+    temp: TempDir,
+    dir: Arc<LogDir>,
+}
+
+fn second(fixture: &Fixture) -> Target {
     let temp = TempDir::new().unwrap();
     let mut options = fixture.options();
     options.tail = Arc::clone(fixture.dir().tail());
     // Readers then open files all the time, including during a switch.
     options.open_files = 1;
     let dir = LogDir::open(temp.path(), options).unwrap();
-    (temp, dir)
+    Target { temp, dir }
 }
 
 fn caught_up(log: &Arc<Log>, target: &Arc<LogDir>) -> LogMove {
@@ -25,11 +33,11 @@ fn caught_up(log: &Arc<Log>, target: &Arc<LogDir>) -> LogMove {
     running
 }
 
-fn contents(log: &Log) -> Vec<u8> {
+fn contents(log: &Arc<Log>) -> Vec<u8> {
     let mut from = log.log_start_offset();
     let mut bytes = Vec::new();
-    while let Some(range) = log.range_from(from, i64::MAX).unwrap() {
-        let read = log.read(from, usize::MAX, range.next_offset, true);
+    while let Some(range) = LogRange::of(log, from, i64::MAX).unwrap() {
+        let read = log.reader().read(from, usize::MAX, range.next_offset, true);
         bytes.extend(bytes_of(&read.unwrap()));
         from = range.next_offset;
     }
@@ -48,16 +56,16 @@ fn fill(fixture: &Fixture, batches: usize, value_size: usize) {
 }
 
 /// Finishes the move, crashes, and checks that the target has the same log.
-fn finish_and_check(mut fixture: Fixture, running: LogMove, target: (TempDir, Arc<LogDir>)) {
+fn finish_and_check(mut fixture: Fixture, running: LogMove, target: Target) {
     let before = contents(fixture.log());
     let offsets = fixture.log().offsets();
     running.finish().unwrap();
     assert_eq!(contents(fixture.log()), before);
     assert!(!fixture.folder().exists() && fixture.dir().log(&partition()).is_none());
-    assert!(target.1.log(&partition()).is_some());
+    assert!(target.dir.log(&partition()).is_some());
     fixture.crash();
-    drop(target.1);
-    fixture.temp = target.0;
+    drop(target.dir);
+    fixture.temp = target.temp;
     fixture.load();
     assert_eq!(fixture.log().offsets(), offsets);
     assert_eq!(contents(fixture.log()), before);
@@ -68,10 +76,10 @@ fn a_move_includes_appends_and_deletions_after_the_last_step() {
     let fixture = Fixture::new(small(), 0);
     fill(&fixture, 60, 10);
     let target = second(&fixture);
-    let running = caught_up(fixture.log(), &target.1);
+    let running = caught_up(fixture.log(), &target.dir);
     fill(&fixture, 30, 10);
-    fixture.log().delete_records_to(31).unwrap();
-    let outcome = fixture.log().apply_retention(0, None).unwrap();
+    fixture.log().start().delete_records_to(31).unwrap();
+    let outcome = fixture.log().retention().apply(0, None).unwrap();
     assert!(outcome.deleted_segments > 0);
     finish_and_check(fixture, running, target);
 }
@@ -81,8 +89,8 @@ fn a_move_does_not_keep_truncated_records() {
     let fixture = Fixture::new(small(), 0);
     fill(&fixture, 60, 10);
     let target = second(&fixture);
-    let running = caught_up(fixture.log(), &target.1);
-    fixture.log().truncate_to(20).unwrap();
+    let running = caught_up(fixture.log(), &target.dir);
+    fixture.log().truncator().truncate_to(20).unwrap();
     fill(&fixture, 60, 11);
     finish_and_check(fixture, running, target);
 }
@@ -97,7 +105,7 @@ fn a_move_copies_a_compacted_segment_again() {
     let fixture = Fixture::new(config, 0);
     fill(&fixture, 60, 10);
     let target = second(&fixture);
-    let running = caught_up(fixture.log(), &target.1);
+    let running = caught_up(fixture.log(), &target.dir);
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let cleaning = cleaner.clean_dirtiest(std::slice::from_ref(fixture.log()), 5000);
     assert!(cleaning.report().is_some());
@@ -108,7 +116,10 @@ fn a_move_copies_a_compacted_segment_again() {
 fn appends_and_reads_never_fail_during_moves() {
     let mut fixture = Fixture::new(small(), 0);
     fill(&fixture, 40, 600);
-    let (_temp, other) = second(&fixture);
+    let Target {
+        temp: _temp,
+        dir: other,
+    } = second(&fixture);
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let mover = scope.spawn(|| {
@@ -127,7 +138,7 @@ fn appends_and_reads_never_fail_during_moves() {
         // Each batch takes a flush, so that the log does not outgrow the moves.
         while !mover.is_finished() {
             fixture.put(Spec::default().build());
-            fixture.log().flush().unwrap();
+            fixture.log().flusher().flush().unwrap();
         }
         is_done.store(true, Ordering::Relaxed);
         mover.join().unwrap().unwrap();
@@ -143,7 +154,10 @@ fn appends_and_reads_never_fail_during_moves() {
 fn ranges_for_uploads_stay_readable_during_moves() {
     let fixture = Fixture::new(small(), 0);
     fill(&fixture, 40, 10);
-    let (_temp, other) = second(&fixture);
+    let Target {
+        temp: _temp,
+        dir: other,
+    } = second(&fixture);
     std::thread::scope(|scope| {
         let mover = scope.spawn(|| {
             for target in [&other, fixture.dir()].repeat(5) {
@@ -151,7 +165,7 @@ fn ranges_for_uploads_stay_readable_during_moves() {
             }
         });
         while !mover.is_finished() {
-            let range = fixture.log().range_from(0, 5).unwrap().unwrap();
+            let range = LogRange::of(fixture.log(), 0, 5).unwrap().unwrap();
             range.producer_snapshot().unwrap();
             range.aborted_transactions().unwrap();
             assert_eq!(range.find_damage().unwrap(), None);
@@ -167,7 +181,10 @@ fn a_move_does_not_block_a_writer_that_flushes() {
         ..small()
     };
     let fixture = Fixture::new(config, 0);
-    let (_temp, other) = second(&fixture);
+    let Target {
+        temp: _temp,
+        dir: other,
+    } = second(&fixture);
     let spec = Spec {
         value_size: 600,
         ..Spec::default()
@@ -190,7 +207,7 @@ fn a_move_does_not_block_a_writer_that_flushes() {
 fn an_unresolved_move_keeps_its_checkpoints_and_is_recovered() {
     let mut fixture = Fixture::new(small(), 0);
     fill(&fixture, 30, 10);
-    fixture.log().delete_records_to(3).unwrap();
+    fixture.log().start().delete_records_to(3).unwrap();
     fixture.dir().checkpoint().unwrap();
     let offsets = fixture.log().offsets();
     fixture.crash();
@@ -217,7 +234,7 @@ fn an_unresolved_move_keeps_its_checkpoints_and_is_recovered() {
 fn a_failed_switch_leaves_the_log_in_use() {
     let fixture = Fixture::new(small(), 0);
     fill(&fixture, 30, 10);
-    let (temp, target) = second(&fixture);
+    let Target { temp, dir: target } = second(&fixture);
     let running = caught_up(fixture.log(), &target);
     std::fs::write(temp.path().join("flights-3"), "in the way").unwrap();
     assert!(running.finish().is_err());
@@ -229,9 +246,9 @@ fn a_failed_switch_leaves_the_log_in_use() {
 #[test]
 fn a_deleted_log_does_not_move() {
     let fixture = Fixture::new(small(), 0);
-    let (temp, target) = second(&fixture);
+    let Target { temp, dir: target } = second(&fixture);
     let running = caught_up(fixture.log(), &target);
-    fixture.log().delete().unwrap();
+    fixture.log().lifecycle().delete().unwrap();
     assert!(matches!(running.finish(), Err(LogError::Deleted(_))));
     assert!(!temp.path().join("flights-3").exists());
 }

@@ -22,7 +22,7 @@ fn filled(batches: usize) -> Fixture {
             .build(),
         );
     }
-    assert!(fixture.log().segment_count() > 3);
+    assert!(fixture.log().segments().count() > 3);
     fixture
 }
 
@@ -85,7 +85,7 @@ fn segments_after_a_corrupt_batch_are_deleted() {
 fn corruption_below_the_recovery_point_fails_the_load() {
     let mut fixture = filled(30);
     let bases = fixture.segment_files();
-    fixture.log().flush().unwrap();
+    fixture.log().flusher().flush().unwrap();
     fixture.dir().checkpoint().unwrap();
     fixture.crash();
     let path = fixture.file(bases[1], "log");
@@ -301,14 +301,14 @@ fn no_segment_is_read_after_a_clean_shutdown() {
         ..Spec::at(&[7000, 9000])
     };
     let last = fixture.put(in_order.build()).last_offset;
-    let before = (fixture.log().offsets(), fixture.log().segment_count());
+    let before = (fixture.log().offsets(), fixture.log().segments().count());
     fixture.close();
     for base in fixture.segment_files() {
         scribble(&fixture.file(base, "log"), true);
     }
     fixture.load();
     let offsets = fixture.log().offsets();
-    assert_eq!((offsets, fixture.log().segment_count()), before);
+    assert_eq!((offsets, fixture.log().segments().count()), before);
     let again = fixture.put(in_order.build());
     assert!(again.duplicate && again.last_offset == last, "{again:?}");
     fixture.close();
@@ -399,7 +399,7 @@ fn partitions_are_recovered_by_as_many_threads_as_are_allowed() {
 #[test]
 fn log_that_ends_below_its_start_offset_restarts_there() {
     let mut fixture = filled(30);
-    fixture.log().delete_records_to(60).unwrap();
+    fixture.log().start().delete_records_to(60).unwrap();
     fixture.dir().checkpoint().unwrap();
     let last = *fixture.segment_files().last().unwrap();
     fixture.crash();
@@ -503,7 +503,8 @@ fn the_start_of_a_tiered_log_comes_from_the_checkpoint() {
     let bases = fixture.segment_files();
     let outcome = fixture
         .log()
-        .apply_retention(0, Some(bases[2] - 1))
+        .retention()
+        .apply(0, Some(bases[2] - 1))
         .unwrap();
     assert_eq!(
         (outcome.log_start_offset, outcome.local_log_start_offset),
@@ -513,7 +514,7 @@ fn the_start_of_a_tiered_log_comes_from_the_checkpoint() {
     fixture.load();
     let offsets = fixture.log().offsets();
     assert_eq!((offsets.log_start, offsets.local_log_start), (0, bases[2]));
-    let below = fixture.log().read(1, 10, 100, true);
+    let below = fixture.log().reader().read(1, 10, 100, true);
     assert!(matches!(
         below,
         Err(LogError::OffsetOutOfRange {
@@ -521,7 +522,7 @@ fn the_start_of_a_tiered_log_comes_from_the_checkpoint() {
             ..
         })
     ));
-    assert_eq!(fixture.log().epoch_for_offset(1), Some(0)); // S-13
+    assert_eq!(fixture.log().epochs().epoch_for_offset(1), Some(0)); // S-13
 }
 
 // R-9, L-23: a power loss may roll back the log start offset but keep the trimmed epoch checkpoint.
@@ -532,7 +533,7 @@ fn epochs_are_rebuilt_if_they_start_after_the_log_start() {
     let log = fixture.log();
     let end = log.log_end_offset();
     log.set_high_watermark(end);
-    log.delete_records_to(end - 1).unwrap();
+    log.start().delete_records_to(end - 1).unwrap();
     let file = fixture.folder().join("leader-epoch-checkpoint");
     let begun = std::time::Instant::now();
     while !std::fs::read_to_string(&file)
@@ -547,7 +548,7 @@ fn epochs_are_rebuilt_if_they_start_after_the_log_start() {
     let log = fixture.log();
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (0, end));
     for offset in 0..end {
-        assert_eq!(log.epoch_for_offset(offset), Some(0), "{offset}");
+        assert_eq!(log.epochs().epoch_for_offset(offset), Some(0), "{offset}");
     }
 }
 
@@ -561,7 +562,7 @@ fn the_recovery_point_follows_the_flush_of_rolled_segments() {
         assert!(begun.elapsed().as_secs() < 20, "never flushed");
         std::thread::yield_now();
     }
-    fixture.log().flush().unwrap();
+    fixture.log().flusher().flush().unwrap();
     assert_eq!(
         fixture.log().recovery_point(),
         fixture.log().log_end_offset()

@@ -21,7 +21,7 @@ fn duplicate_of_an_unwritten_batch_returns_the_original_offsets() {
     let (go, gate) = mpsc::channel::<()>();
     let gate = Mutex::new(gate);
     let (sender, reached) = mpsc::channel();
-    fixture.log().set_on_written(Box::new(move |end| {
+    fixture.log().writer().set_on_written(Box::new(move |end| {
         sender.send(end.unwrap()).unwrap();
         let _ = gate.lock().recv();
     }));
@@ -39,6 +39,7 @@ fn duplicate_of_an_unwritten_batch_returns_the_original_offsets() {
     // The unwritten batch is already readable from memory.
     let read = fixture
         .log()
+        .reader()
         .read_from_memory(2, 10_000, Offset::MAX, true)
         .unwrap()
         .unwrap();
@@ -84,8 +85,8 @@ fn append_rejects_oversized_batches_and_returns_log_append_time() {
 fn only_offsets_outside_the_log_are_out_of_range() {
     let fixture = Fixture::new(small(), 0);
     fixture.put(Spec::count(5).build());
-    fixture.log().delete_records_to(2).unwrap();
-    let read = |at, upper| fixture.log().read(at, 10_000, upper, true);
+    fixture.log().start().delete_records_to(2).unwrap();
+    let read = |at, upper| fixture.log().reader().read(at, 10_000, upper, true);
     assert!(matches!(
         read(1, 9),
         Err(LogError::OffsetOutOfRange {
@@ -119,9 +120,17 @@ fn batch_larger_than_max_bytes_is_returned_only_with_min_one() {
             .build(),
         );
         fixture.put(Spec::default().build());
-        let one = fixture.log().read(0, 10, Offset::MAX, true).unwrap();
+        let one = fixture
+            .log()
+            .reader()
+            .read(0, 10, Offset::MAX, true)
+            .unwrap();
         assert_eq!((one.end_offset, one.parts.len()), (1, 1));
-        let none = fixture.log().read(0, 10, Offset::MAX, false).unwrap();
+        let none = fixture
+            .log()
+            .reader()
+            .read(0, 10, Offset::MAX, false)
+            .unwrap();
         assert_eq!((none.end_offset, none.parts.len()), (0, 0));
     }
 }
@@ -138,9 +147,16 @@ fn recent_batches_are_read_from_memory_and_older_ones_from_files() {
             .build(),
         );
     }
-    assert!(fixture.log().read_from_memory(0, 10, 100, true).is_none());
+    assert!(
+        fixture
+            .log()
+            .reader()
+            .read_from_memory(0, 10, 100, true)
+            .is_none()
+    );
     let read = fixture
         .log()
+        .reader()
         .read_from_memory(99, 10, 100, true)
         .unwrap()
         .unwrap();
@@ -149,7 +165,7 @@ fn recent_batches_are_read_from_memory_and_older_ones_from_files() {
     assert!(matches!(read.parts.as_slice(), [FetchPart::File(_)]));
     assert_eq!(read.end_offset, 100);
     assert!(matches!(
-        fixture.log().read_from_memory(101, 10, 200, true),
+        fixture.log().reader().read_from_memory(101, 10, 200, true),
         Some(Err(LogError::OffsetOutOfRange { .. }))
     ));
 }
@@ -174,7 +190,11 @@ fn timestamp_lookup_returns_the_exact_record() {
     }
     for round in 0..3 {
         let find = |ts, upper| {
-            let found = fixture.log().offset_for_timestamp(ts, upper).unwrap();
+            let found = fixture
+                .log()
+                .time_lookup()
+                .offset_for_timestamp(ts, upper)
+                .unwrap();
             found.map(|f| (f.offset, f.timestamp))
         };
         assert_eq!(find(0, 100), Some((0, 100)));
@@ -186,7 +206,12 @@ fn timestamp_lookup_returns_the_exact_record() {
         assert_eq!(find(180, 100), Some((38, 180)));
         assert_eq!(find(181, 100), None);
         assert_eq!(find(180, 38), None); // O-2
-        let max = fixture.log().max_timestamp_record().unwrap().unwrap(); // O-9
+        let max = fixture
+            .log()
+            .time_lookup()
+            .max_timestamp_record()
+            .unwrap()
+            .unwrap(); // O-9
         assert_eq!((max.offset, max.timestamp, max.leader_epoch), (38, 180, 0));
         match round {
             0 => fixture.reopen_cleanly(),
@@ -198,14 +223,25 @@ fn timestamp_lookup_returns_the_exact_record() {
     fixture.put(batch);
     let found = fixture
         .log()
+        .time_lookup()
         .offset_for_timestamp(400, 100)
         .unwrap()
         .unwrap();
     assert_eq!((found.offset, found.timestamp), (48, 500));
-    let max = fixture.log().max_timestamp_record().unwrap().unwrap();
+    let max = fixture
+        .log()
+        .time_lookup()
+        .max_timestamp_record()
+        .unwrap()
+        .unwrap();
     assert_eq!((max.offset, max.timestamp), (48, 500));
-    fixture.log().delete_records_to(50).unwrap();
-    let found = fixture.log().offset_for_timestamp(0, 100).unwrap().unwrap();
+    fixture.log().start().delete_records_to(50).unwrap();
+    let found = fixture
+        .log()
+        .time_lookup()
+        .offset_for_timestamp(0, 100)
+        .unwrap()
+        .unwrap();
     assert_eq!((found.offset, found.timestamp), (50, 500));
 }
 
@@ -213,10 +249,23 @@ fn timestamp_lookup_returns_the_exact_record() {
 #[test]
 fn max_timestamp_of_an_empty_log_is_none() {
     let fixture = Fixture::new(small(), 0);
-    assert_eq!(fixture.log().max_timestamp_record().unwrap(), None);
+    assert_eq!(
+        fixture.log().time_lookup().max_timestamp_record().unwrap(),
+        None
+    );
     fixture.put(Spec::at(&[-1]).build());
-    assert_eq!(fixture.log().max_timestamp_record().unwrap(), None);
-    assert_eq!(fixture.log().offset_for_timestamp(0, 100).unwrap(), None);
+    assert_eq!(
+        fixture.log().time_lookup().max_timestamp_record().unwrap(),
+        None
+    );
+    assert_eq!(
+        fixture
+            .log()
+            .time_lookup()
+            .offset_for_timestamp(0, 100)
+            .unwrap(),
+        None
+    );
 }
 
 // F-30, F-31, T-42: the lookup works across segments and after restarts.
@@ -251,10 +300,14 @@ fn aborted_transactions_are_found_where_they_overlap() {
     end(&fixture, 1, false); // 8
     fixture.put(Spec::count(3).build()); // 9..12
     fixture.put(data(3, 0).build()); // 12, 13
-    assert!(fixture.log().segment_count() > 2);
+    assert!(fixture.log().segments().count() > 2);
     for round in 0..4 {
         let aborted = |from, to| -> Vec<(i64, Offset, Offset)> {
-            let found = fixture.log().aborted_transactions(from, to).unwrap();
+            let found = fixture
+                .log()
+                .aborts()
+                .aborted_transactions(from, to)
+                .unwrap();
             found
                 .iter()
                 .map(|a| (a.producer_id, a.first_offset, a.last_offset))
@@ -295,11 +348,11 @@ fn preallocation_keeps_the_file_size_and_is_released_after_a_roll() {
             .build(),
         );
     }
-    let size = fixture.log().size_in_bytes();
+    let size = fixture.log().segments().size_in_bytes();
     let file = fixture.file(0, "log");
     let before = std::fs::metadata(&file).unwrap();
     assert_eq!(before.len(), size);
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.put(Spec::default().build());
     // The background thread releases the blocks when it flushes the segment.
     let deadline = Instant::now() + Duration::from_secs(30);
@@ -341,7 +394,7 @@ fn failing_device_takes_the_directory_offline() {
         Err(AppendError::Log(LogError::Storage(_)))
     ));
     assert!(matches!(
-        fixture.log().read(0, 1, 10, true),
+        fixture.log().reader().read(0, 1, 10, true),
         Err(LogError::Storage(_))
     ));
     let (sender, offline) = mpsc::channel();
@@ -394,20 +447,27 @@ fn locked_or_foreign_directory_is_rejected() {
 fn epochs_are_kept_over_restarts() {
     let mut fixture = Fixture::new(small(), 0);
     let log = Arc::clone(fixture.log());
-    log.begin_leadership(3).unwrap();
-    log.append_as_leader(Spec::count(4).build(), 3, 0).unwrap();
-    log.append_as_leader(Spec::count(4).build(), 5, 0).unwrap();
+    log.epochs().begin_leadership(3).unwrap();
+    log.appender()
+        .append_as_leader(Spec::count(4).build(), 3, 0)
+        .unwrap();
+    log.appender()
+        .append_as_leader(Spec::count(4).build(), 5, 0)
+        .unwrap();
     fixture.written();
     drop(log);
     for round in 0..3 {
         let log = fixture.log();
-        assert_eq!(log.latest_epoch(), Some(5));
+        assert_eq!(log.epochs().latest(), Some(5));
         assert_eq!(
-            (log.epoch_for_offset(3), log.epoch_for_offset(4)),
+            (
+                log.epochs().epoch_for_offset(3),
+                log.epochs().epoch_for_offset(4)
+            ),
             (Some(3), Some(5))
         );
-        assert_eq!(log.end_offset_for_epoch(4).end_offset, 4);
-        assert_eq!(log.end_offset_for_epoch(5).end_offset, 8);
+        assert_eq!(log.epochs().end_offset_for(4).end_offset, 4);
+        assert_eq!(log.epochs().end_offset_for(5).end_offset, 8);
         if round == 1 {
             fixture.crash();
             std::fs::remove_file(fixture.folder().join("leader-epoch-checkpoint")).unwrap();
@@ -423,18 +483,22 @@ fn epochs_are_kept_over_restarts() {
 fn an_epoch_is_saved_with_its_first_record() {
     let mut fixture = Fixture::new(small(), 0);
     let log = Arc::clone(fixture.log());
-    log.append_as_leader(Spec::count(4).build(), 1, 0).unwrap();
-    log.begin_leadership(2).unwrap();
+    log.appender()
+        .append_as_leader(Spec::count(4).build(), 1, 0)
+        .unwrap();
+    log.epochs().begin_leadership(2).unwrap();
     fixture.written();
     let file = fixture.folder().join("leader-epoch-checkpoint");
     assert_eq!(std::fs::read_to_string(file).unwrap(), "0\n1\n1 0\n");
-    log.forget_empty_epochs();
-    log.begin_leadership(3).unwrap();
-    log.append_as_leader(Spec::count(4).build(), 3, 0).unwrap();
+    log.epochs().forget_empty();
+    log.epochs().begin_leadership(3).unwrap();
+    log.appender()
+        .append_as_leader(Spec::count(4).build(), 3, 0)
+        .unwrap();
     fixture.written();
     drop(log);
     fixture.reopen_cleanly();
-    let epochs = [3, 4].map(|offset| fixture.log().epoch_for_offset(offset));
+    let epochs = [3, 4].map(|offset| fixture.log().epochs().epoch_for_offset(offset));
     assert_eq!(epochs, [Some(1), Some(3)]);
 }
 
@@ -450,7 +514,7 @@ fn flush_messages_flushes_before_the_acknowledgement() {
     );
     let log = Arc::downgrade(fixture.log());
     let (sender, seen) = mpsc::channel();
-    fixture.log().set_on_written(Box::new(move |end| {
+    fixture.log().writer().set_on_written(Box::new(move |end| {
         let log = log.upgrade().unwrap();
         sender.send((end.unwrap(), log.recovery_point())).unwrap();
     }));
@@ -467,7 +531,7 @@ fn flush_messages_flushes_before_the_acknowledgement() {
         let (end, flushed) = seen.recv().unwrap();
         assert_eq!(end, flushed);
     }
-    assert!(fixture.log().segment_count() > 2);
+    assert!(fixture.log().segments().count() > 2);
 }
 
 // flush.ms
@@ -607,7 +671,7 @@ fn step_by_step(
     let (resume, wait) = mpsc::channel();
     let steps = Mutex::new(steps.clone());
     let wait = Mutex::new(wait);
-    log.set_on_written(Box::new(move |end| {
+    log.writer().set_on_written(Box::new(move |end| {
         // The channels only fail once the test has dropped them.
         let _ = steps.lock().send((name, end.unwrap_or(-1)));
         let _ = wait.lock().recv();
@@ -637,14 +701,15 @@ fn large_backlog_does_not_delay_a_small_log() {
         }
         .build()
     };
-    large.append_as_leader(megabyte(), 0, 0).unwrap();
+    large.appender().append_as_leader(megabyte(), 0, 0).unwrap();
     assert_eq!(written.recv().unwrap(), ("large", 1));
     for _ in 0..8 {
-        large.append_as_leader(megabyte(), 0, 0).unwrap();
+        large.appender().append_as_leader(megabyte(), 0, 0).unwrap();
     }
     resume_large.send(()).unwrap();
     assert_eq!(written.recv().unwrap(), ("large", 2));
     small
+        .appender()
         .append_as_leader(Spec::default().build(), 0, 0)
         .unwrap();
     assert_eq!(written.recv().unwrap(), ("small", 1));
@@ -671,7 +736,8 @@ fn many_logs_and_threads_share_the_writer() {
             scope.spawn(move || {
                 for i in 0..400_usize {
                     let log = &logs[(i * 7 + thread) % logs.len()];
-                    log.append_as_leader(Spec::count(1 + i % 3).build(), 0, 0)
+                    log.appender()
+                        .append_as_leader(Spec::count(1 + i % 3).build(), 0, 0)
                         .unwrap();
                 }
             });
@@ -684,7 +750,7 @@ fn many_logs_and_threads_share_the_writer() {
         total += end;
         let mut at = 0;
         while at < end {
-            let read = log.read(at, 700, end, true).unwrap();
+            let read = log.reader().read(at, 700, end, true).unwrap();
             for batch in read.batches().unwrap() {
                 batch.verify_crc().unwrap();
                 assert_eq!(batch.header().base_offset, at);
@@ -708,7 +774,7 @@ fn readers_see_no_gap_during_appends_rolls_and_retention() {
         let fixture = Fixture::new(config, tail);
         let log = Arc::clone(fixture.log());
         let me = Arc::downgrade(&log);
-        log.set_on_written(Box::new(move |end| {
+        log.writer().set_on_written(Box::new(move |end| {
             if let Ok(end) = end
                 && let Some(log) = me.upgrade()
             {
@@ -725,12 +791,12 @@ fn readers_see_no_gap_during_appends_rolls_and_retention() {
                         value_size: i % 120,
                         ..Spec::count(1 + i % 3)
                     };
-                    log.append_as_leader(spec.build(), 0, 0).unwrap();
+                    log.appender().append_as_leader(spec.build(), 0, 0).unwrap();
                 }
             });
             scope.spawn(|| {
                 while log.high_watermark() < end {
-                    log.apply_retention(0, None).unwrap();
+                    log.retention().apply(0, None).unwrap();
                 }
             });
             for max_bytes in [1, 333, 5000] {
@@ -744,7 +810,7 @@ fn readers_see_no_gap_during_appends_rolls_and_retention() {
 fn read_to_the_end(log: &strandline_log::Log, end: Offset, max_bytes: usize) {
     let mut at = 0;
     while at < end {
-        let read = match log.read(at, max_bytes, log.high_watermark(), true) {
+        let read = match log.reader().read(at, max_bytes, log.high_watermark(), true) {
             Ok(read) => read,
             Err(LogError::OffsetOutOfRange {
                 local_log_start_offset,
@@ -777,7 +843,11 @@ fn next_producer_id_ignores_ids_far_above_the_allocated_range() {
             producer: Some((id, 0, 0)),
             ..Spec::default()
         };
-        fixture.log().append_as_leader(spec.build(), 0, 0).unwrap();
+        fixture
+            .log()
+            .appender()
+            .append_as_leader(spec.build(), 0, 0)
+            .unwrap();
     }
     assert_eq!(fixture.dir().next_producer_id(1000), 5001);
     assert_eq!(fixture.dir().next_producer_id(9000), 9000);

@@ -11,7 +11,9 @@ use crate::support::{Fixture, Spec, partition, small};
 const STUCK_LOGS: i32 = 20;
 
 fn append(log: &Log) {
-    log.append_as_leader(Spec::count(1).build(), 0, 0).unwrap();
+    log.appender()
+        .append_as_leader(Spec::count(1).build(), 0, 0)
+        .unwrap();
 }
 
 #[test]
@@ -29,7 +31,7 @@ fn stuck_writers_delay_no_other_log_and_count_as_a_hang() {
         let reached = reached.clone();
         let release = Arc::clone(&release);
         // The callback runs within the writer's turn.
-        log.set_on_written(Box::new(move |_| {
+        log.writer().set_on_written(Box::new(move |_| {
             reached.send(()).unwrap();
             release.wait();
         }));
@@ -38,7 +40,9 @@ fn stuck_writers_delay_no_other_log_and_count_as_a_hang() {
     (0..STUCK_LOGS).for_each(|_| arrive());
 
     let other = create(STUCK_LOGS);
-    other.set_on_written(Box::new(move |_| reached.send(()).unwrap()));
+    other
+        .writer()
+        .set_on_written(Box::new(move |_| reached.send(()).unwrap()));
     for end in 1..50 {
         append(&other);
         arrive();

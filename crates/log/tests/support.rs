@@ -39,7 +39,7 @@ impl Progress {
     pub(crate) fn watch(log: &Log) -> Arc<Self> {
         let progress = Arc::new(Self::default());
         let shared = Arc::clone(&progress);
-        log.set_on_written(Box::new(move |result| {
+        log.writer().set_on_written(Box::new(move |result| {
             let mut state = shared.state.lock();
             match result {
                 Ok(end) => state.0 = state.0.max(end),
@@ -166,7 +166,7 @@ impl Fixture {
     }
 
     pub(crate) fn append(&self, batch: Batch) -> Result<Appended, AppendError> {
-        self.log().append_as_leader(batch, 0, 0)
+        self.log().appender().append_as_leader(batch, 0, 0)
     }
 
     /// Appends a batch, waits until it is written, and advances the high watermark past it.
@@ -186,7 +186,7 @@ impl Fixture {
     /// Waits until the writer has sealed all segments but the active one.
     pub(crate) fn sealed(&self) {
         self.written();
-        while !self.log().is_sealed_to_active() {
+        while !self.log().segments().is_sealed_to_active() {
             std::thread::yield_now();
         }
     }
@@ -195,7 +195,7 @@ impl Fixture {
     pub(crate) fn ranges(&self) -> Vec<LogRange> {
         let mut from = 0;
         let mut ranges = Vec::new();
-        while let Some(range) = self.log().range_from(from, Offset::MAX).unwrap() {
+        while let Some(range) = LogRange::of(self.log(), from, Offset::MAX).unwrap() {
             from = range.next_offset;
             ranges.push(range);
         }
@@ -204,6 +204,7 @@ impl Fixture {
 
     pub(crate) fn read(&self, start: Offset, max_bytes: usize) -> LogRead {
         self.log()
+            .reader()
             .read(start, max_bytes, Offset::MAX, true)
             .unwrap()
     }

@@ -39,19 +39,19 @@ proptest! {
         let log = fixture.log();
         let end = log.log_end_offset();
         log.set_high_watermark(end);
-        let start = log.delete_records_to(deleted.min(end)).unwrap();
+        let start = log.start().delete_records_to(deleted.min(end)).unwrap();
         let visible = || (0..end).zip(&records).skip(start as usize);
         for timestamp in 970..1100 + 60 * slope {
             for upper in [end, end / 2] {
                 let want = visible().find(|(_, t)| **t >= timestamp).map(|(o, t)| (o, *t));
                 let want = want.filter(|(o, _)| *o < upper);
-                let found = log.offset_for_timestamp(timestamp, upper).unwrap();
+                let found = log.time_lookup().offset_for_timestamp(timestamp, upper).unwrap();
                 prop_assert_eq!(found.map(|f| (f.offset, f.timestamp)), want, "{}", timestamp);
             }
         }
         let greatest = records.iter().skip(start as usize).max();
         let want = visible().find(|(_, t)| Some(*t) == greatest);
-        let found = log.max_timestamp_record().unwrap().map(|f| (f.offset, f.timestamp));
+        let found = log.time_lookup().max_timestamp_record().unwrap().map(|f| (f.offset, f.timestamp));
         prop_assert_eq!(found, want.map(|(o, t)| (o, *t)).filter(|(_, t)| *t >= 0));
     }
 }

@@ -35,7 +35,7 @@ fn verify(fixture: &Fixture, pid: i64, epoch: i16, sequence: i32) -> Option<Veri
         base_sequence: sequence,
         epoch_rises: false,
     };
-    fixture.log().begin_verification(&request, 0)
+    fixture.log().producers().begin_verification(&request, 0)
 }
 
 /// Appends a client's transactional batch with the given verification guard.
@@ -49,7 +49,11 @@ fn append(
         guard,
         ..AppendChecks::default()
     };
-    fixture.log().append_checked(batch, 0, checks, 0).map(drop)
+    fixture
+        .log()
+        .appender()
+        .append_checked(batch, 0, checks, 0)
+        .map(drop)
 }
 
 fn is_unverified(result: Result<(), AppendError>) -> bool {
@@ -66,24 +70,24 @@ fn deleting_the_log_never_shortens_a_list_of_aborted_transactions() {
         for pid in 0..20 {
             fixture.put(data(pid, 0, 0));
             fixture.put(marker(pid, 0, false, 0));
-            log.roll(0).unwrap();
+            log.appender().roll(0).unwrap();
         }
         fixture.sealed();
         let end = log.log_end_offset();
-        assert_eq!(log.aborted_transactions(0, end).unwrap().len(), 20);
+        assert_eq!(log.aborts().aborted_transactions(0, end).unwrap().len(), 20);
         let started = std::sync::Barrier::new(READERS + 1);
         std::thread::scope(|scope| {
             // With more readers than cores, the deletion overtakes one of them.
             for _ in 0..READERS {
                 scope.spawn(|| {
                     started.wait();
-                    while let Ok(aborted) = log.aborted_transactions(0, end) {
+                    while let Ok(aborted) = log.aborts().aborted_transactions(0, end) {
                         assert_eq!(aborted.len(), 20);
                     }
                 });
             }
             started.wait();
-            log.delete().unwrap();
+            log.lifecycle().delete().unwrap();
         });
     }
 }
@@ -112,16 +116,16 @@ fn a_transaction_begins_only_with_a_guard() {
 fn marker_invalidates_an_earlier_guard() {
     let fixture = Fixture::new(small(), 0);
     let early = verify(&fixture, 1, 0, 0);
-    let is_held = |guard: Option<_>| fixture.log().holds_guard(1, 0, guard.unwrap());
+    let is_held = |guard: Option<_>| fixture.log().producers().holds_guard(1, 0, guard.unwrap());
     assert!(is_held(early));
     fixture.put(marker(1, 0, false, 0));
     assert!(!is_held(early));
     assert!(is_unverified(append(&fixture, data(1, 0, 0), early)));
-    assert_eq!(fixture.log().open_transactions().count, 0);
+    assert_eq!(fixture.log().producers().open_transactions().count, 0);
     let late = verify(&fixture, 1, 0, 0);
     assert!(early != late && is_held(late) && !is_held(early));
     append(&fixture, data(1, 0, 0), late).unwrap();
-    assert_eq!(fixture.log().open_transactions().count, 1);
+    assert_eq!(fixture.log().producers().open_transactions().count, 1);
     // The guard was valid for one transaction only.
     fixture.put(marker(1, 0, true, 0));
     assert!(is_unverified(append(&fixture, data(1, 0, 2), late)));
@@ -153,7 +157,7 @@ fn kip_890_transaction_must_start_at_sequence_0() {
             base_sequence: 7,
             epoch_rises,
         };
-        let guard = fixture.log().begin_verification(&request, 0);
+        let guard = fixture.log().producers().begin_verification(&request, 0);
         let appended = append(&fixture, data(pid, 0, 7), guard);
         assert_eq!(appended.is_ok(), is_taken, "{appended:?}");
     }
@@ -185,7 +189,11 @@ fn kip_890_marker_needs_a_higher_epoch() {
             ..AppendChecks::default()
         };
         let batch = marker(1, epoch, true, 0);
-        fixture.log().append_checked(batch, 0, checks, 0).is_ok()
+        fixture
+            .log()
+            .appender()
+            .append_checked(batch, 0, checks, 0)
+            .is_ok()
     };
     fixture.put(data(1, 5, 0));
     assert!(!mark(5, true) && !mark(4, false));
@@ -219,7 +227,7 @@ fn last_stable_offset_never_falls_below_the_log_start() {
     fixture.put(data(1, 0, 0));
     fixture.put(Spec::count(3).build());
     assert_eq!(fixture.log().last_stable_offset(), 0);
-    fixture.log().delete_records_to(4).unwrap();
+    fixture.log().start().delete_records_to(4).unwrap();
     assert_eq!(fixture.log().last_stable_offset(), 4);
     fixture.reopen_cleanly();
     fixture.written();
@@ -234,16 +242,16 @@ fn ranges_without_aborts_are_known_without_io() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(marker(1, 0, true, 0));
-    assert!(!fixture.log().may_have_aborted_from(0));
+    assert!(!fixture.log().aborts().may_have_aborted_from(0));
     fixture.put(data(1, 0, 2));
     fixture.put(marker(1, 0, false, 0));
-    assert!(fixture.log().may_have_aborted_from(0));
+    assert!(fixture.log().aborts().may_have_aborted_from(0));
     fixture.reopen_cleanly();
-    assert!(fixture.log().may_have_aborted_from(0));
-    fixture.log().roll(0).unwrap();
+    assert!(fixture.log().aborts().may_have_aborted_from(0));
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let end = fixture.log().log_end_offset();
-    assert!(!fixture.log().may_have_aborted_from(end));
+    assert!(!fixture.log().aborts().may_have_aborted_from(end));
 }
 
 // A power loss may keep a transaction index entry but lose its marker. A later marker can then get
@@ -255,7 +263,7 @@ fn index_entry_without_its_marker_is_removed() {
     fixture.put(marker(1, 0, false, 0));
     let base = fixture.segment_files()[0];
     let end = fixture.log().log_end_offset();
-    let before = fixture.log().aborted_transactions(0, end).unwrap();
+    let before = fixture.log().aborts().aborted_transactions(0, end).unwrap();
     assert_eq!(before.len(), 1);
     fixture.put(data(1, 0, 2));
     fixture.close();
@@ -272,7 +280,11 @@ fn index_entry_without_its_marker_is_removed() {
     fixture.load();
     fixture.put(marker(1, 0, false, 0));
     assert_eq!(fixture.log().log_end_offset(), end + 3);
-    let aborted = fixture.log().aborted_transactions(0, end + 3).unwrap();
+    let aborted = fixture
+        .log()
+        .aborts()
+        .aborted_transactions(0, end + 3)
+        .unwrap();
     assert_eq!(aborted.len(), 2);
     assert_eq!(aborted[1].last_offset, end + 2);
 }
@@ -288,15 +300,15 @@ fn corrupt_transaction_index_is_rebuilt() {
             fixture.put(marker(1, round, false, 0));
             fixture.put(marker(2, round, false, 0));
         }
-        fixture.log().roll(0).unwrap();
+        fixture.log().appender().roll(0).unwrap();
         fixture.put(Spec::count(3).build());
         fixture.put(data(3, round, 0));
         fixture.put(marker(3, round, false, 0));
         fixture.sealed();
     }
     let end = fixture.log().log_end_offset();
-    let aborted = fixture.log().aborted_transactions(0, end).unwrap();
-    assert!(aborted.len() == 10 && fixture.log().segment_count() > 2);
+    let aborted = fixture.log().aborts().aborted_transactions(0, end).unwrap();
+    assert!(aborted.len() == 10 && fixture.log().segments().count() > 2);
     fixture.close();
     let bases = fixture.files_with(".txnindex");
     assert!(bases.len() > 2, "{bases:?}");
@@ -313,7 +325,7 @@ fn corrupt_transaction_index_is_rebuilt() {
             for is_clean in [true, false] {
                 std::fs::write(&path, &content).unwrap();
                 fixture.load();
-                let found = fixture.log().aborted_transactions(0, end).unwrap();
+                let found = fixture.log().aborts().aborted_transactions(0, end).unwrap();
                 assert_eq!(found, aborted, "{base}, clean: {is_clean}");
                 assert_eq!(std::fs::read(&path).unwrap(), good);
                 if is_clean {
@@ -400,7 +412,7 @@ impl World {
                     model.aborted.push((pid, first, appended.last_offset));
                 }
             }
-            Step::Roll => drop(fixture.log().roll(0).unwrap()),
+            Step::Roll => drop(fixture.log().appender().roll(0).unwrap()),
             Step::Close => fixture.reopen_cleanly(),
             Step::Crash => fixture.reopen_after_crash(),
             Step::LoseIndexes => {
@@ -422,18 +434,21 @@ impl World {
         let log = self.fixture.log();
         let model = &self.model;
         assert_eq!(log.last_stable_offset(), model.stable(), "F-30");
-        assert_eq!(log.open_transactions().count, model.open.len() as u64);
+        assert_eq!(
+            log.producers().open_transactions().count,
+            model.open.len() as u64
+        );
         let stable = model.stable();
         for from in 0..=stable {
             for to in model.borders.range(from..=stable) {
-                let found = log.aborted_transactions(from, *to).unwrap();
+                let found = log.aborts().aborted_transactions(from, *to).unwrap();
                 let found: Vec<_> = found
                     .iter()
                     .map(|a| (a.producer_id, a.first_offset))
                     .collect();
                 let expected = model.aborted(from, *to);
                 assert_eq!(found, expected, "F-31: from {from} to {to}");
-                assert!(expected.is_empty() || log.may_have_aborted_from(from));
+                assert!(expected.is_empty() || log.aborts().may_have_aborted_from(from));
             }
         }
     }

@@ -40,6 +40,17 @@ const MOVED: &[(&str, &[Move])] = &[
         ],
     ),
     (
+        "strandline_log",
+        &[
+            ("janitor", "log::flusher"),
+            ("janitor::tasks", "janitor"),
+            ("loader::tidy", "loader::listing"),
+            ("log::read", "log::reader"),
+            ("log::read", "log::segment_reader"),
+            ("log::upkeep", "log::retention"),
+        ],
+    ),
+    (
         "strandline_hosting",
         &[
             ("bucket_survey", "tiering::bucket_survey"),

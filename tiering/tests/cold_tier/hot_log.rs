@@ -31,7 +31,10 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
             compression,
             ..Spec::plain(7, 60, i * 10)
         };
-        let appended = log.append_as_leader(batch(0, spec), 3, i).unwrap();
+        let appended = log
+            .appender()
+            .append_as_leader(batch(0, spec), 3, i)
+            .unwrap();
         let mut stored = batch(0, spec);
         stored.set_offset_and_epoch(appended.base_offset, 3);
         expected.push(stored);
@@ -48,14 +51,20 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
         let mut ranges = 0;
         while from < end {
             let limit = (from + 7 * (1 + ranges % 9)).min(end);
-            let range = log.range_from(from, limit).unwrap().unwrap();
+            let range = strandline_log::LogRange::of(&log, from, limit)
+                .unwrap()
+                .unwrap();
             from = range.next_offset;
             ranges += 1;
             partition.upload(Arc::new(range), limit, 0).await.unwrap();
         }
-        assert!(ranges > 10 && log.segment_count() > 3);
+        assert!(ranges > 10 && log.segments().count() > 3);
         assert_eq!(partition.highest_offset(), Some(end - 1));
-        assert!(log.range_from(end, end).unwrap().is_none());
+        assert!(
+            strandline_log::LogRange::of(&log, end, end)
+                .unwrap()
+                .is_none()
+        );
         let mut offset = 0;
         let mut got = Vec::new();
         while offset < end {

@@ -81,7 +81,7 @@ fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result
         let moves = broker.log_dirs.moves().towards(path);
         let is_running = moves.iter().any(|it| *it.log.partition() == id);
         let percent = config.strandline.disk_watermark_percent;
-        log.is_in(path) || is_running || dir.has_room_for(log.size_in_bytes(), percent)
+        log.is_in(path) || is_running || dir.has_room_for(log.segments().size_in_bytes(), percent)
     };
     let followed = broker.replicas.follower(topic, known.id(), index);
     match followed.map_or_else(|| broker.replicas.by_id(known.id(), index), Ok) {

@@ -44,7 +44,7 @@ pub(crate) async fn handle(
                 (it.log.partition(), entry.with_is_future_key(true))
             });
             let inside = partitions.iter().filter(|p| p.log.is_in(dir.path()));
-            let inside = inside.map(|p| (&p.id, entry(&p.id, p.log.size_in_bytes())));
+            let inside = inside.map(|p| (&p.id, entry(&p.id, p.log.segments().size_in_bytes())));
             let topics = describe(future.chain(inside).filter(|(id, _)| is_requested(id)));
             result(dir, topics, context.version())
         })

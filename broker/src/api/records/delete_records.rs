@@ -65,7 +65,7 @@ async fn low_watermark(
     deadline: Instant,
 ) -> Result<Offset, ErrorCode> {
     let (partition, log_start) = deletion?;
-    let stored = partition.log.stored_start_offset();
+    let stored = partition.log.start().stored_offset();
     let deleted = Leader::of(&partition).deleted_everywhere(log_start.min(stored));
     let deleted = context.broker.clock.timeout_at(deadline, deleted).await;
     let deleted = deleted.map_err(|_| ErrorCode::RequestTimedOut)?;

@@ -88,7 +88,7 @@ fn use_stored_starts(
                     .replicas
                     .by_name(&topic.name, p.partition_index)
             {
-                out.offset = out.offset.min(led.log.stored_start_offset());
+                out.offset = out.offset.min(led.log.start().stored_offset());
             }
         }
     }

@@ -101,6 +101,9 @@ async fn end_offset(
     if !is_confirmed && Leader::of(&partition).may_be_deposed_by(requested.leader_epoch) {
         return Err(PartitionError::UnknownEpoch);
     }
-    let end = partition.log.end_offset_for_epoch(requested.leader_epoch);
+    let end = partition
+        .log
+        .epochs()
+        .end_offset_for(requested.leader_epoch);
     Ok((end.epoch, end.end_offset))
 }

@@ -82,6 +82,7 @@ pub(crate) async fn admit(
             target
                 .partition
                 .log
+                .producers()
                 .end_verification(producer.id, producer.epoch);
         }
     }

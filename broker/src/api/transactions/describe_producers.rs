@@ -31,7 +31,8 @@ pub(crate) async fn handle(
             let found = context.broker.replicas.by_name(&topic.name, *index);
             match found.and_then(|partition| partition.check_online().map(|()| partition)) {
                 Ok(partition) => {
-                    let mut producers: Vec<_> = partition.log.producers().into_iter().collect();
+                    let mut producers: Vec<_> =
+                        partition.log.producers().entries().into_iter().collect();
                     producers.sort_unstable_by_key(|(id, _)| *id);
                     let producers = producers.iter().map(|(id, entry)| state(*id, entry));
                     out.with_active_producers(producers.collect())

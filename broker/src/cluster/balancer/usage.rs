@@ -10,7 +10,7 @@ pub(super) fn measure(host: &Host) -> Usage {
     let replicas = partitions.iter().map(|partition| ReplicaUsage {
         topic_id: partition.log.topic_id(),
         partition: partition.id.partition,
-        local_bytes: partition.log.size_in_bytes(),
+        local_bytes: partition.log.segments().size_in_bytes(),
         copy_bytes: lag::bytes_to_copy(partition),
         tiered_bytes: lag::tiered_bytes(partition),
     });

@@ -152,7 +152,7 @@ pub(super) fn answer(
 fn read(partition: &Partition, since_ms: i64, history: &mut History) -> Result<(), LoadError> {
     let log = &partition.log;
     let end = partition.log.high_watermark();
-    let Some(first) = log.offset_for_timestamp(since_ms, end)? else {
+    let Some(first) = log.time_lookup().offset_for_timestamp(since_ms, end)? else {
         return Ok(());
     };
     // The batch before it shows whether compaction has removed records in between.

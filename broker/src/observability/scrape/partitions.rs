@@ -34,7 +34,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker, detail: Detail) {
         &["kafka_log_log_size"],
         "Bytes of a replica's segments on the local disk",
         detail.fold(
-            hosted.map(|(labels, p)| (labels, p.log.size_in_bytes())),
+            hosted.map(|(labels, p)| (labels, p.log.segments().size_in_bytes())),
             u64::saturating_add,
         ),
     );

@@ -21,7 +21,7 @@ pub(super) async fn free(broker: &Arc<Broker>) {
         let mut silent = HashSet::new();
         for partition in broker.replicas.led_and_followed() {
             let leader = Follower::of(&partition).leader_to_follow().map(|it| it.0);
-            if !partition.log.is_disk_full() || silent.contains(&leader) {
+            if !partition.log.disk().is_full() || silent.contains(&leader) {
                 continue;
             }
             match health::learn_tiered_end(&partition).await {

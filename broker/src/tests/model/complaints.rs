@@ -105,7 +105,7 @@ async fn follower() -> (World, Arc<Partition>) {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 3).await;
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     let image = world.broker().metadata.image();
     let other = BrokerId(9);
@@ -202,7 +202,7 @@ async fn x1_only_sealed_untiered_segments_are_a_backlog() {
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
     assert_eq!(outage::backlog_bytes(&partition), 0);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     write(&world, TIERED, 1).await;
     assert_eq!(
         outage::backlog_bytes(&partition),
@@ -272,7 +272,7 @@ async fn k19_corrupt_local_time_index_does_not_reach_the_bucket() {
         write_at(&world, 100 + at).await;
     }
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     // This entry claims that no timestamp up to offset 9 exceeds 1.
     let mut entry = 1_i64.to_be_bytes().to_vec();

@@ -95,7 +95,7 @@ async fn timed_out_commit_still_takes_effect() {
     let offsets = replicas.by_name(CONSUMER_OFFSETS_TOPIC, 0).unwrap();
     let end = offsets.log.written_end_offset();
     // Simulate a stalled disk.
-    offsets.log.set_on_written(Box::new(|_| {}));
+    offsets.log.writer().set_on_written(Box::new(|_| {}));
     {
         let commit = commit(&world, 2);
         tokio::pin!(commit);

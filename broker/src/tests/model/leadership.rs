@@ -140,7 +140,7 @@ async fn only_the_leader_uploads() {
     assert_eq!(tier_all(&world, TIERED).await, Some(1));
     write(&world, TIERED, 2).await;
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
 
     let before = world.broker().metadata.image();
@@ -270,7 +270,7 @@ async fn leader_raises_the_metadata_epoch_above_its_log() {
     let partition = world.partition(TIERED);
     let host = world.broker().host();
     let seen = partition.leader_epoch() + 10;
-    partition.log.begin_leadership(seen).unwrap();
+    partition.log.epochs().begin_leadership(seen).unwrap();
     host.controller.raise_leader_epochs(1).await.unwrap();
     strandline_hosting::replication::isr::raise_missing_epochs(&host).await;
     assert_eq!(partition.leader_epoch(), seen + 1);
@@ -309,7 +309,7 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
     let world = world_of(SETUP).await;
     write(&world, TIERED, 3).await;
     let partition = world.partition(TIERED);
-    partition.log.set_log_start_offset(3).unwrap();
+    partition.log.start().advance_to(3).unwrap();
     let image = world.broker().metadata.image();
     let other = BrokerId(9);
     let replicas = || Some([world.broker().node_id, other].into_iter().collect());

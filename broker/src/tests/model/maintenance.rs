@@ -30,7 +30,7 @@ impl History {
             Step::Checkpoint => self.world.broker().log_dirs.checkpoint(),
             Step::Roll { topic } => {
                 let log = &self.world.partition(*topic).log;
-                log.roll(self.world.now_ms()).unwrap();
+                log.appender().roll(self.world.now_ms()).unwrap();
             }
             Step::ApplyRetention => self.retain(),
             Step::Clean { roll } => self.clean(*roll).await,
@@ -193,12 +193,12 @@ impl History {
         let partition = self.world.partition(COMPACTED);
         let now_ms = self.world.now_ms();
         if roll {
-            partition.log.roll(now_ms).unwrap();
+            partition.log.appender().roll(now_ms).unwrap();
         }
         self.world.wait_until_sealed(COMPACTED);
         // Compute `end`, below which all records can be compacted (L-40).
         let stable = self.model[COMPACTED].last_stable();
-        let active = partition.log.active_base_offset();
+        let active = partition.log.segments().active_base_offset();
         let bases = self.world.segments(COMPACTED).into_iter().chain([active]);
         let end = bases.filter(|base| *base <= stable.min(active)).max();
         let end = end.unwrap_or(0);

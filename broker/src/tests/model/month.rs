@@ -76,7 +76,7 @@ async fn monthly_cost(
     let mut tiered = 0;
     for _ in 0..steps {
         pass(&world, minutes, partitions).await;
-        local += partition.log.size_in_bytes();
+        local += partition.log.segments().size_in_bytes();
         tiered += lag::tiered_bytes(&partition).unwrap();
     }
     let [puts, lists, gets] =

@@ -20,7 +20,7 @@ async fn set_policy(world: &World, policy: &str) {
 /// Drops all that the policy allows, and returns the local log start offset.
 fn drop_all(world: &World) -> i64 {
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     if let Some(last) = outage::droppable_segments(&partition).last() {
         outage::drop_below(&partition, last.next_offset);

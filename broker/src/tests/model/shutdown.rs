@@ -19,7 +19,7 @@ async fn logs_stay_open_until_the_disk_work_has_ended() {
     let (release, gate) = mpsc::channel();
     let mut job = std::pin::pin!(broker.io.run(move || {
         gate.recv().unwrap();
-        log.begin_leadership(100)
+        log.epochs().begin_leadership(100)
     }));
     assert!(futures::poll!(&mut job).is_pending());
     let mut close = std::pin::pin!(server::close(broker));

@@ -61,7 +61,7 @@ pub(super) async fn write(world: &World, topic: usize, count: usize) -> Offset {
 /// Tiers all written records and returns the highest offset in the bucket.
 pub(super) async fn tier_all(world: &World, topic: usize) -> Option<Offset> {
     let partition = world.partition(topic);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(topic);
     let io = &world.broker().io;
     while tiering::take_one_turn(&partition, io).await.unwrap() {}

@@ -41,7 +41,7 @@ async fn damaged_local_batch_does_not_block_later_uploads() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 5).await;
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     let segment = partition.log.folder().join(format!("{:020}.log", 0));
     let mut bytes = fs::read(&segment).unwrap();
@@ -89,7 +89,7 @@ async fn upload_by_age_does_not_roll_the_segment() {
         while tier_once(&world).await {}
         let partition = world.partition(TIERED);
         assert_eq!(lag::highest_tiered_offset(&partition), Some(last));
-        assert_eq!(partition.log.segment_count(), 1);
+        assert_eq!(partition.log.segments().count(), 1);
     }
 }
 
@@ -141,7 +141,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
             .unwrap();
     };
     let fenced_by = async || {
-        partition.log.roll(world.now_ms()).unwrap();
+        partition.log.appender().roll(world.now_ms()).unwrap();
         world.wait_until_sealed(TIERED);
         let io = &world.broker().io;
         match tiering::take_one_turn(&partition, io).await {

@@ -18,7 +18,10 @@ async fn world_without_tier() -> World {
     for _ in 0..2 {
         world.restart().await;
         let log = &world.partition(TIERED).log;
-        assert_eq!((log.stored_start_offset(), log.log_start_offset()), (0, 3));
+        assert_eq!(
+            (log.start().stored_offset(), log.log_start_offset()),
+            (0, 3)
+        );
     }
     world
 }
@@ -38,7 +41,7 @@ async fn only_deletions_raise_the_start_that_returns_with_tiering() {
     for deleted_to in [0, 2, 3] {
         let world = world_without_tier().await;
         let log = &world.partition(TIERED).log;
-        assert_eq!(log.delete_records_to(deleted_to).unwrap(), 3);
+        assert_eq!(log.start().delete_records_to(deleted_to).unwrap(), 3);
         let mut config = log.config();
         config.remote = true;
         log.update_config(config);
@@ -52,7 +55,12 @@ async fn a_lost_log_does_not_reuse_the_offsets_that_its_chain_has_expired() {
         let mut world = world_of(SETUP).await;
         write(&world, TIERED, 3).await;
         tier_all(&world, TIERED).await;
-        world.partition(TIERED).log.delete_records_to(3).unwrap();
+        world
+            .partition(TIERED)
+            .log
+            .start()
+            .delete_records_to(3)
+            .unwrap();
         tier_once(&world).await;
         set_tiering(&world, false).await;
         tier_once(&world).await;

@@ -40,9 +40,9 @@ async fn zero_local_retention_does_not_roll_on_each_upload() {
     for _ in 0..3 {
         assert!(!tier_once(&world).await);
     }
-    assert_eq!(partition.log.active_base_offset(), 2);
+    assert_eq!(partition.log.segments().active_base_offset(), 2);
     local_retention::apply(&partition, world.now_ms()).unwrap();
-    assert_eq!(partition.log.active_base_offset(), 3);
+    assert_eq!(partition.log.segments().active_base_offset(), 3);
     world.wait_until_sealed(TIERED);
     assert!(tier_once(&world).await);
     assert!(!tier_once(&world).await);
@@ -114,7 +114,9 @@ async fn failed_expiry_does_not_block_uploads() {
     let remote = chain.open().await.unwrap();
     for at in 0..3 {
         write(&world, TIERED, 1).await;
-        let range = partition.log.range_from(at, at + 1).unwrap().unwrap();
+        let range = strandline_log::LogRange::of(&partition.log, at, at + 1)
+            .unwrap()
+            .unwrap();
         remote
             .uploader()
             .upload(Arc::new(range), at + 1, epoch, world.now_ms())
@@ -122,7 +124,7 @@ async fn failed_expiry_does_not_block_uploads() {
             .unwrap();
     }
     write(&world, TIERED, 1).await;
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     let turn = |epoch| TierTurn::new(&partition, epoch, chain.clone(), &world.broker().io);
     store.plan(On::Put, "", [Some(Fault::Denied)]);
@@ -267,7 +269,7 @@ async fn a_restore_ends_the_transaction_that_is_open_at_the_tiered_end() {
     let produced = world.produce_once(12, Some(1), TIERED, batch((id, epoch), 0));
     assert_eq!(produced.await.0, 0);
     let partition = world.partition(TIERED);
-    partition.log.roll(world.now_ms()).unwrap();
+    partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
     let abort = TransactionEnd {
         producer: Producer { id, epoch },

@@ -312,7 +312,7 @@ impl World {
 
     /// Waits until all rolled segments of the topic's partition are sealed.
     pub(super) fn wait_until_sealed(&self, topic: usize) {
-        while !self.partition(topic).log.is_sealed_to_active() {
+        while !self.partition(topic).log.segments().is_sealed_to_active() {
             std::thread::yield_now();
         }
     }

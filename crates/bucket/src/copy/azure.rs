@@ -1,7 +1,7 @@
 //! Copies a blob inside an Azure container, and returns only when the copy is complete.
 //!
 //! Copy Blob may continue after its response, and takes no encryption scope. The requests that copy
-//! from a URL have neither flaw, but need their own authorization for the source.
+//! from a URL have neither corrupt range, but need their own authorization for the source.
 
 use std::time::Duration;
 

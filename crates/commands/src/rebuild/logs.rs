@@ -104,10 +104,10 @@ impl LogWriter {
         if partition.is_compacted
             && partition.chain.as_ref().and_then(|it| it.end_offset()) > Some(start.next_offset)
         {
-            log.note_removed_tombstones(end)?;
+            log.compaction().note_removed_tombstones(end)?;
         }
         log.set_high_watermark(log.log_end_offset());
-        log.set_log_start_offset(partition.layout.log_start_offset)?;
+        log.start().advance_to(partition.layout.log_start_offset)?;
         Ok(())
     }
 
@@ -131,7 +131,7 @@ impl LogWriter {
                 }
                 let end = open.log.log_end_offset();
                 if header.base_offset < end
-                    || Some(header.partition_leader_epoch) < open.log.latest_epoch()
+                    || Some(header.partition_leader_epoch) < open.log.epochs().latest()
                 {
                     let note = format!(
                         "{id} ends at offset {end}: after an unclean election, its chain and the catalogue have different records"
@@ -148,7 +148,7 @@ impl LogWriter {
                 }
                 open.append(batch)?;
             }
-            open.wait_until(|| open.log.dir_backlog_bytes() < MAX_BACKLOG_BYTES)?;
+            open.wait_until(|| open.log.disk().backlog_bytes() < MAX_BACKLOG_BYTES)?;
         }
         Ok(keys)
     }
@@ -180,7 +180,7 @@ impl LogWriter {
             end,
             is_short,
         };
-        for (id, entry) in open.log.producers() {
+        for (id, entry) in open.log.producers().entries() {
             let first = entry.current_txn_first_offset;
             let outcome = if first >= 0 {
                 let outcome = self
@@ -244,7 +244,9 @@ impl Open<'_> {
         if let Some(groups) = &mut self.groups {
             groups.replay(&batch)?;
         }
-        self.log.append_as_follower(batch, self.clock.now_ms())?;
+        self.log
+            .appender()
+            .append_as_follower(batch, self.clock.now_ms())?;
         Ok(())
     }
 
@@ -262,12 +264,12 @@ impl Open<'_> {
 
     fn wait_until(&self, is_done: impl Fn() -> bool) -> Result<(), LogError> {
         while !is_done() {
-            if self.log.is_disk_full() {
+            if self.log.disk().is_full() {
                 return Err(LogError::DiskFull(self.log.log_dir()));
             }
             if self.log.is_offline() {
                 // This reports the directory's fault.
-                self.log.flush()?;
+                self.log.flusher().flush()?;
                 return Err(LogError::Closed);
             }
             self.clock.block_for(WRITER_POLL);

@@ -92,7 +92,7 @@ impl Extents {
             None => {}
         }
         let mut start = offsets.local_log_start;
-        for it in partition.log.segment_statuses() {
+        for it in partition.log.segments().statuses() {
             // After a restart, the log knows only the newest timestamp of a segment's first batch.
             let copy = bucket.binary_search_by_key(&start, |it| it.offsets.start);
             let first_ms = copy.map_or(it.first_timestamp, |at| bucket[at].span.from_ms);

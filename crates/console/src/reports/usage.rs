@@ -100,7 +100,7 @@ fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Op
             .map(|it| it.bytes)
             .chain(all.disk.iter().map(|it| it.bytes))
             .sum(),
-        disk_bytes: partition.log.size_in_bytes() * replicas as u64,
+        disk_bytes: partition.log.segments().size_in_bytes() * replicas as u64,
         bucket_bytes: tiered_bytes.unwrap_or(0),
         disk: span_of(&all.disk),
         bucket: span_of(&all.bucket),

@@ -115,7 +115,10 @@ pub async fn raise_epochs_above_logs(
         let topic = image.topics().by_name(&log.partition().topic)?;
         let partition = topic.partition(log.partition().partition)?;
         let is_led_here = topic.id() == log.topic_id() && partition.leader == Some(node_id);
-        let missing = log.latest_epoch()?.saturating_sub(partition.leader_epoch);
+        let missing = log
+            .epochs()
+            .latest()?
+            .saturating_sub(partition.leader_epoch);
         is_led_here.then_some(missing.saturating_add(1))
     };
     let logs = dirs.all().iter().flat_map(|dir| dir.logs());

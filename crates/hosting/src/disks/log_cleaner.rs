@@ -142,7 +142,10 @@ impl CleanerThreads {
                 Cleaning::Interrupted => {}
                 Cleaning::Damaged(id) => {
                     for partition in self.partitions().filter(|it| it.id == id) {
-                        report::suspect_offsets(&partition, 0..partition.log.active_base_offset());
+                        report::suspect_offsets(
+                            &partition,
+                            0..partition.log.segments().active_base_offset(),
+                        );
                     }
                 }
                 Cleaning::NothingDue => {

@@ -77,6 +77,7 @@ async fn move_log(
         // Above its watermark, the target would refuse writes or drop the records of other topics.
         let missing = request
             .log
+            .segments()
             .size_in_bytes()
             .saturating_sub(progress.log_bytes);
         if !request

@@ -76,8 +76,8 @@ impl Tails {
         config: &BrokerConfig,
     ) -> Result<(), LogError> {
         match kept_config(image, log.topic_id(), log.partition().partition, config) {
-            Some(_) => log.keep(is_intact).map(|it| self.add(it)),
-            None => log.delete(),
+            Some(_) => KeptLog::keep(log, is_intact).map(|it| self.add(it)),
+            None => log.lifecycle().delete(),
         }
     }
 

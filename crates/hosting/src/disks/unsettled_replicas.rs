@@ -255,7 +255,7 @@ pub(super) fn is_complete(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool
     // If the last run shut down cleanly but the directory does not show that, the directory is a
     // snapshot taken during that run.
     let knows_end = !has_ended || dir.was_closed_cleanly();
-    dir.vouches(last_epoch) && knows_end
+    dir.is_complete(last_epoch) && knows_end
 }
 
 /// Returns `true` if a directory of the last registration is absent, and no used one replaces it.

@@ -65,9 +65,13 @@ impl<'h> BusyUploads<'h> {
 
     async fn has_bytes(&self, captured: &Captured, from: Offset, bytes: u64) -> bool {
         let log = Arc::clone(captured.partition.log());
-        let whole = log.suffix_from(from).bytes;
+        let whole = log.segments().suffix_from(from).bytes;
         whole >= bytes && {
-            let found = self.host.io.run(move || log.position_of(from)).await;
+            let found = self
+                .host
+                .io
+                .run(move || log.reader().position_of(from))
+                .await;
             matches!(found, Ok(Ok(Some(at))) if whole.saturating_sub(at.position) >= bytes)
         }
     }

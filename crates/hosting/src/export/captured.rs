@@ -40,10 +40,10 @@ impl Captured {
             .config()
             .cleanup_policy
             .compact
-            .then(|| log.limit_compaction());
+            .then(|| log.compaction().hold_at_last_stable());
         let is_current = partition.is_high_watermark_current();
         // Both are read before the high watermark, so that they cannot be newer than it.
-        let start = log.stored_start_offset();
+        let start = log.start().stored_offset();
         let last_stable = log.last_stable_offset();
         is_current.then_some(Self {
             erasure: due_erasure(&partition, host),
@@ -56,7 +56,7 @@ impl Captured {
 
     /// Returns `true` if a producer has recently used a transaction in the partition.
     pub fn has_transactions(&self) -> bool {
-        self.partition.log().has_transactions()
+        self.partition.log().producers().has_transactions()
     }
 
     /// Returns which records the catalogue should hold.
@@ -159,12 +159,14 @@ impl Captured {
         Facts {
             // The tiered end and the log start explain a start on the disk only if they are read after it.
             local_start: log.local_log_start_offset(),
-            log_start: log.stored_start_offset(),
-            active_base: log.active_base_offset(),
+            log_start: log.start().stored_offset(),
+            active_base: log.segments().active_base_offset(),
             tiered_end: partition.tiered_end(),
-            resumed_epoch: log.epoch_for_offset(resume.offsets.end.saturating_sub(1)),
+            resumed_epoch: log
+                .epochs()
+                .epoch_for_offset(resume.offsets.end.saturating_sub(1)),
             damaged_at: partition.with_exports(|it| it.damaged_at).flatten(),
-            log_bytes: log.size_in_bytes(),
+            log_bytes: log.segments().size_in_bytes(),
             backlog_bytes: partition
                 .untiered_bytes()
                 .saturating_sub(log.config().segment_bytes),
@@ -191,7 +193,7 @@ fn due_erasure(partition: &LedPartition, host: &Host) -> Option<u32> {
     let config = partition.config();
     let now_ms = host.clock.monotonic_ms();
     let applies = has_deadline(&config) && partition.is_compacted_locally();
-    let cleanings = applies.then(|| partition.log().cleanings())??;
+    let cleanings = applies.then(|| partition.log().compaction().cleanings())??;
     let is_due = partition
         .with_exports(|it| it.must_erase(cleanings, config.max_compaction_lag_ms, now_ms))?;
     is_due.then_some(cleanings)

@@ -43,8 +43,9 @@ type Batches = (Bytes, Range<Offset>, LeaderEpoch);
 /// Returns the first batches of `range`. Blocks.
 pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
-    let mut read = log.read(from, READ_BYTES, range.end, true)?;
+    let mut read = log.reader().read(from, READ_BYTES, range.end, true)?;
     if let Some(damage) = log
+        .checker()
         .verify(from, &mut read)?
         .filter(|_| read.parts.is_empty())
     {

@@ -29,7 +29,7 @@ pub struct TailEnd {
 /// No repair reaches a kept log. It ends at its damage instead, so that the exporter prefers another holder.
 fn end_of(OpenKeptLog { log, is_intact }: &OpenKeptLog, damaged_at: Option<Offset>) -> TailEnd {
     let offset = log.log_end_offset().min(damaged_at.unwrap_or(Offset::MAX));
-    let epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
+    let epoch = log.epochs().history().latest_before(offset).unwrap_or(-1);
     TailEnd {
         epoch,
         offset,
@@ -96,10 +96,10 @@ async fn tiered_offsets(
     log: &Log,
 ) -> Result<(Offset, Offset), ExportError> {
     let view = tier.open_partition(id, Leadership::default()).await?.view();
-    let own = log.stored_start_offset();
+    let own = log.start().stored_offset();
     let end = view.end_offset().unwrap_or(0);
     // H-1: without its checkpoint, a log knows only its local start. S-20 applies if the chain ends earlier.
-    Ok(match !log.is_log_start_known() && end >= own {
+    Ok(match !log.start().is_known() && end >= own {
         true => (view.log_start_offset(), end),
         false => (own, end),
     })
@@ -125,20 +125,22 @@ pub async fn export_tail(
         topic: kept.name.to_string(),
         partition,
     };
-    let is_local = log.is_log_start_known()
-        && !log.depends_on_bucket()
+    let is_local = log.start().is_known()
+        && !log.start().depends_on_bucket()
         && (!topic.remote_storage_enable || resume.content == Content::Compacted);
     let (content, (log_start, tiered_end)) = match topic.cleanup_policy.compact && is_local {
-        true => (Content::Compacted, (log.stored_start_offset(), 0)),
+        true => (Content::Compacted, (log.start().stored_offset(), 0)),
         false => (Content::Untiered, tiered_offsets(tier, id, log).await?),
     };
     let facts = Facts {
         log_start,
         local_start: log.local_log_start_offset(),
-        active_base: log.active_base_offset(),
+        active_base: log.segments().active_base_offset(),
         tiered_end,
-        resumed_epoch: log.epoch_for_offset(resume.offsets.end.saturating_sub(1)),
-        log_bytes: log.size_in_bytes(),
+        resumed_epoch: log
+            .epochs()
+            .epoch_for_offset(resume.offsets.end.saturating_sub(1)),
+        log_bytes: log.segments().size_in_bytes(),
         waited_ms: host.clock.now_ms().saturating_sub(resume.since_ms),
         delete_retention_ms: topic.delete_retention_ms,
         ..Facts::default()

@@ -29,7 +29,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
         return Ok(None);
     }
     let committed = log.high_watermark();
-    let last_epoch = log.leader_epochs().latest_before(committed);
+    let last_epoch = log.epochs().history().latest_before(committed);
     let question = Question::TieredEnd {
         partition: partition.identity(),
         leader_epoch,
@@ -66,7 +66,7 @@ pub(super) fn answer(
     committed: Option<(LeaderEpoch, Offset)>,
 ) -> Option<Offset> {
     let has_records = committed.is_none_or(|(epoch, offset)| {
-        let end = partition.log.end_offset_for_epoch(epoch);
+        let end = partition.log.epochs().end_offset_for(epoch);
         end.epoch == epoch && end.end_offset >= offset
     });
     let tiered_end = Leader::of(partition).end_for_followers();

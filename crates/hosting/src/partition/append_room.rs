@@ -59,12 +59,13 @@ impl AppendRoom {
 /// Returns `true` if the log can accept another batch. A log without room always has a pending
 /// write, which later triggers [`AppendRoom::notify_progress`].
 fn has_room(log: &Log) -> bool {
-    log.dir_backlog_bytes() <= PARTITION_BYTES || {
+    log.disk().backlog_bytes() <= PARTITION_BYTES || {
         let limit = log
+            .disk()
             .tail_capacity_bytes()
             .clamp(2 * PARTITION_BYTES, DIRECTORY_BYTES);
-        let share = limit / log.dir_pending_logs().max(1);
-        log.pending_bytes() <= share.min(PARTITION_BYTES)
+        let share = limit / log.disk().pending_logs().max(1);
+        log.writer().pending_bytes() <= share.min(PARTITION_BYTES)
     }
 }
 
@@ -118,12 +119,12 @@ mod tests {
         let (resume, wait) = mpsc::channel::<()>();
         let wait = parking_lot::Mutex::new(wait);
         let room = Arc::clone(&rooms[0]);
-        large.set_on_written(Box::new(move |_| {
+        large.writer().set_on_written(Box::new(move |_| {
             let _ = wait.lock().recv();
             room.notify_progress();
         }));
         for _ in 0..40 {
-            large.append_as_leader(megabyte(), 0, 0).unwrap();
+            large.appender().append_as_leader(megabyte(), 0, 0).unwrap();
         }
         let mut first = std::pin::pin!(rooms[0].wait(&large, || false));
         let mut second = std::pin::pin!(rooms[0].wait(&large, || false));
@@ -134,6 +135,6 @@ mod tests {
         let both = async { tokio::join!(first, second) };
         let timeout = std::time::Duration::from_secs(30);
         assert!(tokio::time::timeout(timeout, both).await.is_ok());
-        assert!(large.pending_bytes() <= PARTITION_BYTES);
+        assert!(large.writer().pending_bytes() <= PARTITION_BYTES);
     }
 }

@@ -23,22 +23,22 @@ impl ReplicaLog for FencedLog<'_> {
             log,
             broker_context,
         } = self;
-        if let Some(seen) = log.latest_epoch().filter(|seen| *seen > epoch) {
+        if let Some(seen) = log.epochs().latest().filter(|seen| *seen > epoch) {
             let missing = &broker_context.isr.missing_epochs;
             missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
         }
-        log.tombstones().limit_to(log.log_end_offset());
-        if let Err(error) = log.begin_leadership(epoch) {
+        log.compaction().tombstones().limit_to(log.log_end_offset());
+        if let Err(error) = log.epochs().begin_leadership(epoch) {
             tracing::error!(partition = %log.partition(), %error, "failed to record the leader epoch");
         }
     }
 
     fn reject_appends(&mut self, epoch: LeaderEpoch) {
-        self.log.end_leadership(epoch);
-        self.log.tombstones().keep_from(Offset::MAX);
+        self.log.epochs().end_leadership(epoch);
+        self.log.compaction().tombstones().keep_from(Offset::MAX);
     }
 
     fn forget_empty_epochs(&mut self) {
-        self.log.forget_empty_epochs();
+        self.log.epochs().forget_empty();
     }
 }

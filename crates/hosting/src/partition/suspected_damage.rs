@@ -19,8 +19,8 @@ const PIN_MS: i64 = 900_000;
 pub(crate) struct PartitionDamage {
     /// Offsets in the local log.
     pub(crate) on_disk: Option<Range<Offset>>,
-    /// The flaws in the local log that no repair has removed.
-    pub(crate) flaws: Vec<Range<Offset>>,
+    /// The corrupt ranges in the local log that no repair has removed.
+    pub(crate) corrupt_ranges: Vec<Range<Offset>>,
     /// Objects by their keys.
     pub(crate) objects: BTreeMap<String, SuspectObject>,
     /// The objects that a listing of the bucket has found.

@@ -78,9 +78,9 @@ pub async fn aborted_locally<'p>(
     }
     // Check the local log before the bucket. A segment is uploaded before it is deleted
     // locally, so this order cannot miss a segment that moves between the two checks.
-    let found = if partition.log.may_have_aborted_from(from) {
+    let found = if partition.log.aborts().may_have_aborted_from(from) {
         let log = Arc::clone(&partition.log);
-        let listed = io.run(move || log.aborted_transactions(from, to));
+        let listed = io.run(move || log.aborts().aborted_transactions(from, to));
         let listed = listed.await.map_err(|_| PartitionError::Moved)?;
         listed.map_err(|error| local_error(partition, from..Offset::MAX, error))?
     } else {
@@ -126,7 +126,7 @@ async fn aborted_in_bucket(
     to: Offset,
 ) -> Result<(Vec<(Offset, ProducerId)>, Offset), PartitionError> {
     let chain = partition.chain();
-    if !chain.exists() || from < partition.log.stored_start_offset() {
+    if !chain.exists() || from < partition.log.start().stored_offset() {
         // Retention deleted the range after its records were read. The client retries and gets
         // the correct response (F-21).
         return Err(PartitionError::Moved);

@@ -120,7 +120,7 @@ fn is_recent(partition: &Partition, offset: Offset) -> bool {
         .clock
         .now_ms()
         .saturating_sub(slack_ms(&partition.config()));
-    let local = partition.log.suffix_from(offset);
+    let local = partition.log.segments().suffix_from(offset);
     offset >= partition.log.local_log_start_offset()
         && offset >= partition.tombstone_retention_start.load(Ordering::Acquire)
         && local

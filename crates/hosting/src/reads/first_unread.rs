@@ -33,6 +33,7 @@ pub fn find_first_unread(partition: &Partition, offset: Offset) -> FirstUnread {
     } else {
         match partition
             .log
+            .time_lookup()
             .first_unread_timestamp(offset, offsets.high_watermark)
         {
             Ok(None) => return FirstUnread::Nothing,

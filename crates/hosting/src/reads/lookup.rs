@@ -44,7 +44,7 @@ pub async fn list_offset(
         ListOffsetsTimestamp::Latest => Ok(OffsetLookup {
             offset: visible.upper,
             timestamp: -1,
-            leader_epoch: partition.log.latest_epoch().unwrap_or(-1),
+            leader_epoch: partition.log.epochs().latest().unwrap_or(-1),
         }),
         ListOffsetsTimestamp::Earliest => Ok(at(partition, visible.log_start_offset)),
         ListOffsetsTimestamp::EarliestLocal => {
@@ -92,7 +92,11 @@ async fn search_both_tiers(
 }
 
 fn at(partition: &Partition, offset: Offset) -> OffsetLookup {
-    let leader_epoch = partition.log.epoch_for_offset(offset).unwrap_or(-1);
+    let leader_epoch = partition
+        .log
+        .epochs()
+        .epoch_for_offset(offset)
+        .unwrap_or(-1);
     OffsetLookup {
         offset,
         timestamp: -1,
@@ -154,7 +158,10 @@ async fn at_time(
         }
     }
     let log = Arc::clone(&partition.log);
-    let job = move || log.offset_for_timestamp(timestamp, visible.upper);
+    let job = move || {
+        log.time_lookup()
+            .offset_for_timestamp(timestamp, visible.upper)
+    };
     let found = io.run(job).await.map_err(|_| PartitionError::Moved)?;
     Ok(found?.map_or(OffsetLookup::NONE, |f| {
         if_visible(
@@ -189,7 +196,7 @@ async fn max_timestamp(
         None
     };
     let log = Arc::clone(&partition.log);
-    let job = move || log.max_timestamp_record();
+    let job = move || log.time_lookup().max_timestamp_record();
     let local = io.run(job).await.map_err(|_| PartitionError::Moved)?;
     let local = local?.map(|f| OffsetLookup {
         offset: f.offset,

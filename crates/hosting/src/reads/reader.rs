@@ -164,7 +164,8 @@ impl<'p> Reader<'p> {
         let end = self
             .partition
             .log
-            .end_offset_for_epoch(request.last_fetched_epoch);
+            .epochs()
+            .end_offset_for(request.last_fetched_epoch);
         if end.epoch < 0 || end.end_offset < 0 {
             return Err(PartitionError::OffsetOutOfRange);
         }
@@ -183,6 +184,7 @@ impl<'p> Reader<'p> {
         let read = self
             .partition
             .log
+            .reader()
             .read_from_memory(offset, max_bytes, upper, min_one)?;
         Some(read.map_err(read_error))
     }
@@ -200,10 +202,12 @@ impl<'p> Reader<'p> {
         let log = &self.partition.log;
         let read = DiskWatch::of_log(log).read_to_send(|| {
             let mut read = match may_hold {
-                true => log.read(offset, max_bytes, upper, min_one),
-                false => log.read_from_files(offset, max_bytes, upper, min_one),
+                true => log.reader().read(offset, max_bytes, upper, min_one),
+                false => log
+                    .reader()
+                    .read_from_files(offset, max_bytes, upper, min_one),
             }?;
-            Ok((log.verify(offset, &mut read)?, read))
+            Ok((log.checker().verify(offset, &mut read)?, read))
         });
         match read {
             Ok((None, read)) => Ok(read),

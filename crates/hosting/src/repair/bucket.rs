@@ -212,5 +212,5 @@ impl ObjectRepair<'_> {
 pub(super) fn intact_from(partition: &Partition) -> Offset {
     let log = &partition.log;
     log.local_log_start_offset()
-        .max(log.tombstones().removed_end())
+        .max(log.compaction().tombstones().removed_end())
 }

@@ -1,14 +1,14 @@
-//! Repairs the flaws of an open log. Rules: H-14.
+//! Repairs the corrupt ranges of an open log. Rules: H-14.
 //!
 //! **Consistency**: a copy counts only if its batches have the leader epochs of this log's history,
-//! so it has the same records. Two repairs of one flaw therefore write the same bytes.
+//! so it has the same records. Two repairs of one corrupt range therefore write the same bytes.
 
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_env::Pool;
-use strandline_log::{Fit, Flaw, Log, LogError, Patch, Refill};
+use strandline_log::{CorruptRange, Fit, Log, LogError, Patch, Refill};
 use strandline_partition::repair::{Evidence, Remedy};
 use strandline_types::Offset;
 
@@ -19,16 +19,16 @@ use crate::replication::damage;
 use crate::restore::newest_cut::NewestCut;
 use crate::tiering::{demand, local_retention};
 
-/// A repair of the epoch history changes what counts as a flaw, and a search returns a limited number.
+/// A repair of the epoch history changes what counts as a corrupt range, and a search returns a limited number.
 const MAX_PASSES: usize = 8;
 
-/// Repairs the segments with some of `offsets`. Returns the flaws that remain, each with `true` if
+/// Repairs the segments with some of `offsets`. Returns the corrupt ranges that remain, each with `true` if
 /// every copy is known to be bad.
 pub(crate) async fn repair(
     partition: &Partition,
     io: &Pool,
     offsets: Range<Offset>,
-) -> Result<Vec<(Flaw, bool)>, LogError> {
+) -> Result<Vec<(CorruptRange, bool)>, LogError> {
     let mut search = Search {
         partition,
         io,
@@ -37,28 +37,30 @@ pub(crate) async fn repair(
     let mut left = Vec::new();
     for _ in 0..MAX_PASSES {
         let within = offsets.clone();
-        let flaws = search.on_log(move |log| log.find_flaws(within)).await?;
-        let found = flaws.len();
+        let corrupt_ranges = search
+            .on_log(move |log| log.checker().find_corruption(within))
+            .await?;
+        let found = corrupt_ranges.len();
         left.clear();
         let mut refills = Vec::new();
-        for flaw in flaws {
-            match search.repair(&flaw).await? {
+        for corrupt in corrupt_ranges {
+            match search.repair(&corrupt).await? {
                 Step::Repaired => {}
                 Step::HistoryChanged => break,
-                Step::Left { is_lost } => left.push((flaw, is_lost)),
+                Step::Left { is_lost } => left.push((corrupt, is_lost)),
                 Step::Refill(refill) => {
                     refills.push(*refill);
-                    left.push((flaw, false));
+                    left.push((corrupt, false));
                 }
             }
         }
         if !refills.is_empty() {
-            for flaw in search
+            for corrupt in search
                 .on_log(move |log| strandline_log::splice(log, &refills))
                 .await?
             {
-                search.note_repair(&flaw, "the newest cut");
-                left.retain(|it| it.0.damage != flaw.damage);
+                search.note_repair(&corrupt, "the newest cut");
+                left.retain(|it| it.0.damage != corrupt.damage);
             }
         }
         if left.len() == found {
@@ -70,27 +72,27 @@ pub(crate) async fn repair(
     Ok(left)
 }
 
-/// Updates the findings, and logs each flaw once.
-fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw, bool)]) {
+/// Updates the findings, and logs each corrupt range once.
+fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(CorruptRange, bool)]) {
     let known = partition
         .broker_context
         .suspected_damage
         .with(partition.identity(), |it| {
-            let known = it.flaws.clone();
-            it.flaws
+            let known = it.corrupt_ranges.clone();
+            it.corrupt_ranges
                 .retain(|it| it.end < searched.start || it.start >= searched.end);
             let new: Vec<_> = left
                 .iter()
                 .map(|it| it.0.offsets())
-                .filter(|new| !it.flaws.contains(new))
+                .filter(|new| !it.corrupt_ranges.contains(new))
                 .collect();
-            it.flaws.extend(new);
+            it.corrupt_ranges.extend(new);
             known
         });
-    for (flaw, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
-        let offsets = flaw.offsets();
-        let path = flaw.path.display();
-        let reason = &flaw.damage.reason;
+    for (corrupt, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
+        let offsets = corrupt.offsets();
+        let path = corrupt.path.display();
+        let reason = &corrupt.damage.reason;
         let next = match is_lost {
             true => "no other replica and no object has them intact",
             false => "the repair waits for another replica or for the bucket",
@@ -99,12 +101,12 @@ fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw
     }
 }
 
-/// Repairs a flaw that has no copy from what else the log knows. Blocks.
-fn last_resort(log: &Log, flaw: &Flaw) -> Option<(Patch, &'static str)> {
-    if let Some(patch) = flaw.likely_copy() {
+/// Repairs a corrupt range that has no copy from what else the log knows. Blocks.
+fn last_resort(log: &Log, corrupt: &CorruptRange) -> Option<(Patch, &'static str)> {
+    if let Some(patch) = corrupt.likely_copy() {
         return Some((patch, "its neighbours"));
     }
-    let marker = flaw.marker_for(log.aborts_in(flaw).ok()?.first()?)?;
+    let marker = corrupt.marker_for(log.aborts().aborts_in(corrupt).ok()?.first()?)?;
     Some((marker, "the index of aborted transactions"))
 }
 
@@ -136,89 +138,96 @@ impl Search<'_> {
             .unwrap_or(Err(LogError::Closed))
     }
 
-    async fn repair(&mut self, flaw: &Flaw) -> Result<Step, LogError> {
-        let own = flaw.clone();
+    async fn repair(&mut self, corrupt: &CorruptRange) -> Result<Step, LogError> {
+        let own = corrupt.clone();
         let own = self.on_log(move |_| Ok(own.own_copy())).await?;
-        if !flaw.is_about_epoch()
+        if !corrupt.is_about_epoch()
             && let Some(patch) = own
         {
-            return self.patch(flaw, patch, "its neighbours").await;
+            return self.patch(corrupt, patch, "its neighbours").await;
         }
-        if own.is_none() && flaw.damage.to <= self.partition.log.log_start_offset() {
+        if own.is_none() && corrupt.damage.to <= self.partition.log.log_start_offset() {
             return Ok(Step::Left { is_lost: true });
         }
         let mut evidence = Evidence::default();
-        match self.find_copy(flaw, &mut evidence).await {
-            Some((Fit::Exact(patch), source)) => return self.patch(flaw, patch, source).await,
-            copy if flaw.is_about_epoch() && self.rebuild_epochs(flaw, copy.is_some()).await? => {
+        match self.find_copy(corrupt, &mut evidence).await {
+            Some((Fit::Exact(patch), source)) => return self.patch(corrupt, patch, source).await,
+            copy if corrupt.is_about_epoch()
+                && self.rebuild_epochs(corrupt, copy.is_some()).await? =>
+            {
                 return Ok(Step::HistoryChanged);
             }
             _ => {}
         }
         if let Some(patch) = own {
-            return self.patch(flaw, patch, "the epoch history").await;
+            return self.patch(corrupt, patch, "the epoch history").await;
         }
-        match self.refill(flaw).await? {
+        match self.refill(corrupt).await? {
             Refilled::Ready(refill) => return Ok(Step::Refill(refill)),
             Refilled::NotYet => evidence.is_incomplete = true,
             Refilled::Impossible => {}
         }
         if evidence.remedy() == Remedy::Lost {
-            let damaged = flaw.clone();
+            let damaged = corrupt.clone();
             if let Some((patch, source)) = self
                 .on_log(move |log| Ok(last_resort(log, &damaged)))
                 .await?
             {
-                return self.patch(flaw, patch, source).await;
+                return self.patch(corrupt, patch, source).await;
             }
         }
-        Ok(self.without_patch(flaw, evidence).await)
+        Ok(self.without_patch(corrupt, evidence).await)
     }
 
-    async fn refill(&self, flaw: &Flaw) -> Result<Refilled, LogError> {
-        let own = flaw.clone();
+    async fn refill(&self, corrupt: &CorruptRange) -> Result<Refilled, LogError> {
+        let own = corrupt.clone();
         let refill = self.on_log(move |log| strandline_log::refill_for(log, &own));
         let Some((refill, cut)) = refill.await?.zip(self.cut.as_ref()) else {
             return Ok(Refilled::Impossible);
         };
         let key = self.partition.identity();
-        Ok(in_bucket::refill(cut, key, refill, flaw.offsets(), self.io).await)
+        Ok(in_bucket::refill(cut, key, refill, corrupt.offsets(), self.io).await)
     }
 
     async fn patch(
         &self,
-        flaw: &Flaw,
+        corrupt: &CorruptRange,
         patch: Patch,
         source: &'static str,
     ) -> Result<Step, LogError> {
-        let own = flaw.clone();
-        self.on_log(move |log| log.patch(&own, &patch)).await?;
-        self.note_repair(flaw, source);
+        let own = corrupt.clone();
+        self.on_log(move |log| log.checker().patch(&own, &patch))
+            .await?;
+        self.note_repair(corrupt, source);
         Ok(Step::Repaired)
     }
 
-    fn note_repair(&self, flaw: &Flaw, source: &'static str) {
+    fn note_repair(&self, corrupt: &CorruptRange, source: &'static str) {
         let partition = self.partition;
         partition
             .broker_context
             .suspected_damage
             .repaired_on_disk
             .fetch_add(1, Ordering::Relaxed);
-        let offsets = flaw.offsets();
-        let path = flaw.path.display();
-        let reason = &flaw.damage.reason;
+        let offsets = corrupt.offsets();
+        let path = corrupt.path.display();
+        let reason = &corrupt.damage.reason;
         tracing::warn!(partition = %partition.id, ?offsets, %path, reason, source, "repaired records that were damaged on this disk");
         partition.watchers.wake();
     }
 
-    async fn rebuild_epochs(&self, flaw: &Flaw, is_confirmed: bool) -> Result<bool, LogError> {
+    async fn rebuild_epochs(
+        &self,
+        corrupt: &CorruptRange,
+        is_confirmed: bool,
+    ) -> Result<bool, LogError> {
         let partition = self.partition;
-        let at = flaw.damage.from;
+        let at = corrupt.damage.from;
         let is_changed = match self
-            .on_log(move |log| log.rebuild_epochs(at, is_confirmed))
+            .on_log(move |log| log.checker().rebuild_epochs(at, is_confirmed))
             .await
         {
-            // Another flaw must go first.
+            // Another corrupt range must go first.
             Err(LogError::Corrupt { .. }) => false,
             rebuilt => rebuilt?,
         };
@@ -233,8 +242,12 @@ impl Search<'_> {
         Ok(is_changed)
     }
 
-    /// Returns the first copy that has the flaw's bytes, and where it is.
-    async fn find_copy(&self, flaw: &Flaw, evidence: &mut Evidence) -> Option<(Fit, &'static str)> {
+    /// Returns the first copy that has the corrupt range's bytes, and where it is.
+    async fn find_copy(
+        &self,
+        corrupt: &CorruptRange,
+        evidence: &mut Evidence,
+    ) -> Option<(Fit, &'static str)> {
         let partition = self.partition;
         let io = self.io;
         let key = self.partition.identity();
@@ -243,7 +256,7 @@ impl Search<'_> {
         for id in members.replicas.iter().filter(|it| **it != members.me) {
             let question = Question::Batches {
                 partition: key,
-                offsets: flaw.offsets(),
+                offsets: corrupt.offsets(),
             };
             let answer = match peer_brokers.filter(|_| partition.broker_context.is_alive(*id)) {
                 Some(peer_brokers) => peer_brokers.ask(*id, question).await,
@@ -251,7 +264,7 @@ impl Search<'_> {
             };
             let fit = match answer {
                 Ok(Answer::Batches(copy)) => {
-                    in_bucket::fit(io, flaw, copy.and_then(in_bucket::parse)).await
+                    in_bucket::fit(io, corrupt, copy.and_then(in_bucket::parse)).await
                 }
                 Ok(Answer::Reached(_)) | Err(AskError::Silent) => {
                     evidence.is_incomplete = true;
@@ -266,10 +279,10 @@ impl Search<'_> {
                 _ => {}
             }
         }
-        let in_cut = in_bucket::of_cut(self.cut.as_ref()?, key, flaw).await;
+        let in_cut = in_bucket::of_cut(self.cut.as_ref()?, key, corrupt).await;
         evidence.is_incomplete |= in_cut.is_err();
         if let Some(fit @ (Fit::Exact(_) | Fit::Same)) =
-            in_bucket::fit(io, flaw, in_cut.ok().flatten()).await
+            in_bucket::fit(io, corrupt, in_cut.ok().flatten()).await
         {
             return Some((fit, "the newest cut"));
         }
@@ -279,14 +292,15 @@ impl Search<'_> {
             if partition.term_epoch().is_none() {
                 remote.chain().refresh().await?;
             }
-            in_bucket::of_chain(&remote, flaw).await
+            in_bucket::of_chain(&remote, corrupt).await
         };
         let in_chain = in_chain.await;
         evidence.is_incomplete |= in_chain.is_err();
-        match in_bucket::fit(io, flaw, in_chain.ok().flatten()).await? {
+        match in_bucket::fit(io, corrupt, in_chain.ok().flatten()).await? {
             fit @ (Fit::Exact(_) | Fit::Same) => return Some((fit, "the chain")),
             Fit::Rewritten => {
-                evidence.is_in_chain = partition.replica().last_known_tiered_end() >= flaw.damage.to
+                evidence.is_in_chain =
+                    partition.replica().last_known_tiered_end() >= corrupt.damage.to
             }
             Fit::Foreign => {}
         }
@@ -294,16 +308,16 @@ impl Search<'_> {
     }
 
     /// Gives up the local copy in favour of one that has the records in other bytes.
-    async fn without_patch(&self, flaw: &Flaw, mut evidence: Evidence) -> Step {
+    async fn without_patch(&self, corrupt: &CorruptRange, mut evidence: Evidence) -> Step {
         let partition = self.partition;
-        let to = flaw.damage.to;
+        let to = corrupt.damage.to;
         // Another replica can lead without records that are not committed.
-        evidence.is_on_replica |= flaw.damage.from >= partition.log.high_watermark()
+        evidence.is_on_replica |= corrupt.damage.from >= partition.log.high_watermark()
             && !partition.others_in_sync().is_empty();
         let remedy = evidence.remedy();
         match remedy {
             Remedy::UseChain => {
-                let segments = partition.log.segment_statuses();
+                let segments = partition.log.segments().statuses();
                 let end = segments
                     .iter()
                     .map(|it| it.next_offset)
@@ -312,7 +326,7 @@ impl Search<'_> {
                 demand::free_below(partition, end);
                 if partition.replica().last_known_tiered_end() >= end && self.drop_below(end).await
                 {
-                    let offsets = flaw.offsets();
+                    let offsets = corrupt.offsets();
                     tracing::warn!(partition = %partition.id, ?offsets, "records were damaged on this disk: the bucket serves them from now on");
                     return Step::Repaired;
                 }
@@ -329,8 +343,8 @@ impl Search<'_> {
         let end = local_retention::unpinned(self.partition, end);
         let now_ms = self.partition.clock.now_ms();
         let dropped = self.on_log(move |log| {
-            log.roll_below(end, now_ms)?;
-            log.delete_local_below(end, now_ms)
+            log.appender().roll_below(end, now_ms)?;
+            log.retention().delete_local_below(end, now_ms)
         });
         dropped.await.is_ok_and(|it| it.deleted_segments > 0)
     }

@@ -38,7 +38,7 @@ pub fn findings(host: &Host) -> Findings {
             .hosted_by_id(key)
             .map_or(0, |it| it.log.local_log_start_offset());
         suspected_damage.with(key, |it| {
-            all.on_disk += it.flaws.iter().filter(|it| it.end > start).count();
+            all.on_disk += it.corrupt_ranges.iter().filter(|it| it.end > start).count();
             all.in_bucket += it
                 .objects
                 .values()

@@ -1,10 +1,10 @@
-//! Looks for the intact copy of a local flaw in the newest cut and in the chain.
+//! Looks for the intact copy of a local corrupt range in the newest cut and in the chain.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
-use strandline_log::{FetchPart, Fit, Flaw, LogRead, Refill};
+use strandline_log::{CorruptRange, FetchPart, Fit, LogRead, Refill};
 use strandline_partition::work::Key;
 use strandline_records::Batch;
 use strandline_recovery::{Content, RecoveryError};
@@ -13,17 +13,17 @@ use strandline_types::Offset;
 
 use crate::restore::newest_cut::NewestCut;
 
-/// A copy must have about the flaw's size, so no more than this beyond it is read.
+/// A copy must have about the corrupt range's size, so no more than this beyond it is read.
 pub(super) const SPARE_BYTES: u64 = 8 << 20;
 
-/// Returns the cut's batches from the flaw on, or `None` if it lacks them or is damaged too.
+/// Returns the cut's batches from the corrupt range on, or `None` if it lacks them or is damaged too.
 pub(super) async fn of_cut(
     cut: &NewestCut,
     key: Key,
-    flaw: &Flaw,
+    corrupt: &CorruptRange,
 ) -> Result<Option<Vec<Batch>>, RecoveryError> {
     let (id, index) = key;
-    let offsets = flaw.offsets();
+    let offsets = corrupt.offsets();
     let mut batches = Vec::new();
     let mut bytes = 0;
     let pieces = cut
@@ -43,14 +43,14 @@ pub(super) async fn of_cut(
         own.retain(|it| it.header().last_offset() >= offsets.start);
         bytes += own.iter().map(|it| it.size_in_bytes() as u64).sum::<u64>();
         batches.extend(own);
-        if bytes > flaw.size_in_bytes() + SPARE_BYTES {
+        if bytes > corrupt.size_in_bytes() + SPARE_BYTES {
             break;
         }
     }
     Ok(Some(batches).filter(|it| !it.is_empty()))
 }
 
-/// What the cut offers for a flaw that compaction has made smaller than its copy.
+/// What the cut offers for a corrupt range that compaction has made smaller than its copy.
 pub(super) enum Refilled {
     Ready(Box<Refill>),
     /// The store has failed, or the cut lacks later records so far.
@@ -58,7 +58,7 @@ pub(super) enum Refilled {
     Impossible,
 }
 
-/// Compacts the cut's records of a flaw again. Reads the cut up to the end of the log's compaction.
+/// Compacts the cut's records of a corrupt range again. Reads the cut up to the end of the log's compaction.
 pub(super) async fn refill(
     cut: &NewestCut,
     key: Key,
@@ -113,15 +113,17 @@ pub(super) async fn refill(
 /// Like [`of_cut`], for the chain.
 pub(super) async fn of_chain(
     remote: &Arc<RemotePartition>,
-    flaw: &Flaw,
+    corrupt: &CorruptRange,
 ) -> Result<Option<Vec<Batch>>, TieringError> {
     let view = remote.view();
-    let offsets = flaw.offsets();
+    let offsets = corrupt.offsets();
     // The chain can start within the first batch.
     let mut at = offsets.start.max(view.manifest().log_start_offset);
     let end = offsets.end.min(view.end_offset().unwrap_or(0));
     let mut parts = Vec::new();
-    while at < end && view.contains(at) && (parts.len() as u64) < flaw.size_in_bytes() + SPARE_BYTES
+    while at < end
+        && view.contains(at)
+        && (parts.len() as u64) < corrupt.size_in_bytes() + SPARE_BYTES
     {
         let read = async {
             let entry = view.segment_for_offset(at).await?;
@@ -156,9 +158,13 @@ pub(super) fn parse(bytes: Vec<u8>) -> Option<Vec<Batch>> {
     read.batches().ok()
 }
 
-/// Compares a flaw with a copy, on a thread that may block.
-pub(super) async fn fit(io: &Pool, flaw: &Flaw, copy: Option<Vec<Batch>>) -> Option<Fit> {
-    let flaw = flaw.clone();
+/// Compares a corrupt range with a copy, on a thread that may block.
+pub(super) async fn fit(
+    io: &Pool,
+    corrupt: &CorruptRange,
+    copy: Option<Vec<Batch>>,
+) -> Option<Fit> {
+    let corrupt = corrupt.clone();
     let copy = copy?;
-    io.run(move || flaw.fit(&copy)).await.ok()
+    io.run(move || corrupt.fit(&copy)).await.ok()
 }

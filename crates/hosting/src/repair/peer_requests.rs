@@ -11,7 +11,7 @@ use crate::health::survey::Answer;
 use crate::host::Host;
 use crate::repair::{bucket, report};
 
-/// The most bytes in an answer. A larger flaw is repaired by a copy of the whole log.
+/// The most bytes in an answer. A larger corrupt range is repaired by a copy of the whole log.
 const MAX_BYTES: usize = 16 << 20;
 
 /// Answers with the batches that have these offsets. A replica that cannot read now may still have them.
@@ -39,8 +39,8 @@ fn read(log: &Log, offsets: Range<Offset>) -> Result<Option<Vec<u8>>, LogError> 
     {
         return Ok(None);
     }
-    let mut read = log.read(start, MAX_BYTES, offsets.end, false)?;
-    if let Some(damage) = log.verify(start, &mut read)? {
+    let mut read = log.reader().read(start, MAX_BYTES, offsets.end, false)?;
+    if let Some(damage) = log.checker().verify(start, &mut read)? {
         let path = log.folder().to_path_buf();
         let reason = damage.reason;
         return Err(LogError::Corrupt { path, reason });

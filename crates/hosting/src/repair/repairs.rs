@@ -58,7 +58,7 @@ impl Work for Repairs {
             .suspected_damage
             .with(partition.identity(), |it| {
                 let is_urgent = it.on_disk.is_some()
-                    || !it.flaws.is_empty()
+                    || !it.corrupt_ranges.is_empty()
                     || it.objects.values().any(|it| leads || !it.is_shared);
                 let rank = i64::from(!is_urgent);
                 (is_urgent || it.listing.is_some()).then_some(Need {
@@ -102,7 +102,7 @@ async fn repair_log(partition: &Partition, io: &Pool) -> Left {
     let suspected_damage = &partition.broker_context.suspected_damage;
     let key = partition.identity();
     let mut ranges = suspected_damage.with(key, |it| {
-        [it.flaws.clone(), Vec::from_iter(it.on_disk.take())].concat()
+        [it.corrupt_ranges.clone(), Vec::from_iter(it.on_disk.take())].concat()
     });
     ranges.sort_by_key(|it| it.start);
     let Some(first) = ranges.first() else {

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::Pool;
-use strandline_log::{Fit, Flaw, LogDir, Patch};
+use strandline_log::{CorruptRange, Fit, LogDir, Patch};
 use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{TopicId, TopicPartition};
 
 use crate::repair::in_bucket;
 use crate::restore::newest_cut::NewestCut;
 
-/// The bucket has this long for one flaw.
+/// The bucket has this long for one corrupt range.
 const STORE_WAIT: Duration = Duration::from_secs(10);
 
 /// Repairs what the batches' neighbours and the bucket can. `is_dense` is `false` for a compacted
@@ -27,13 +27,19 @@ pub async fn repair_unloaded(
     let of = Arc::clone(dir);
     let own = id.clone();
     // The next load reports a file that cannot be read.
-    let flaws = io.run(move || of.flaws_of_unloaded(&own, is_dense)).await;
+    let corrupt_ranges = io
+        .run(move || of.corruption_of_unloaded(&own, is_dense))
+        .await;
     let cut = tier.map(NewestCut::new);
     let mut has_answers = true;
-    let flaws: Vec<_> = flaws.into_iter().flatten().flatten().collect();
-    let is_one_epoch = flaws.iter().filter(|it| it.is_about_epoch()).count() == 1;
-    for flaw in flaws {
-        let own = flaw.clone();
+    let corrupt_ranges: Vec<_> = corrupt_ranges.into_iter().flatten().flatten().collect();
+    let is_one_epoch = corrupt_ranges
+        .iter()
+        .filter(|it| it.is_about_epoch())
+        .count()
+        == 1;
+    for corrupt in corrupt_ranges {
+        let own = corrupt.clone();
         let own = io.run(move || {
             (
                 own.own_copy(),
@@ -44,9 +50,9 @@ pub async fn repair_unloaded(
         let mut found = None;
         if let Some((tier, cut)) = tier
             .zip(cut.as_ref())
-            .filter(|_| has_answers && (own.is_none() || flaw.is_about_epoch()))
+            .filter(|_| has_answers && (own.is_none() || corrupt.is_about_epoch()))
         {
-            let search = find_copy(tier, cut, id, topic_id, &flaw, io);
+            let search = find_copy(tier, cut, id, topic_id, &corrupt, io);
             let answer = tier
                 .bucket()
                 .clock()
@@ -57,9 +63,9 @@ pub async fn repair_unloaded(
             (has_answers, found) = (answer.is_some(), answer.flatten());
         }
         match (found, own) {
-            (Some(Fit::Exact(patch)), _) => write(id, flaw, patch, io).await,
+            (Some(Fit::Exact(patch)), _) => write(id, corrupt, patch, io).await,
             // If the epoch history is wrong, the next load rebuilds it from the batches.
-            (None, Some(patch)) if is_batch_wrong => write(id, flaw, patch, io).await,
+            (None, Some(patch)) if is_batch_wrong => write(id, corrupt, patch, io).await,
             _ => {}
         }
     }
@@ -72,14 +78,14 @@ async fn find_copy(
     cut: &NewestCut,
     id: &TopicPartition,
     topic_id: TopicId,
-    flaw: &Flaw,
+    corrupt: &CorruptRange,
     io: &Pool,
 ) -> Option<Option<Fit>> {
     let has_bytes = |it: &Fit| matches!(it, Fit::Exact(_) | Fit::Same);
-    let in_cut = in_bucket::of_cut(cut, (topic_id, id.partition), flaw)
+    let in_cut = in_bucket::of_cut(cut, (topic_id, id.partition), corrupt)
         .await
         .ok()?;
-    if let Some(fit) = in_bucket::fit(io, flaw, in_cut).await.filter(has_bytes) {
+    if let Some(fit) = in_bucket::fit(io, corrupt, in_cut).await.filter(has_bytes) {
         return Some(Some(fit));
     }
     let id = RemotePartitionId {
@@ -87,17 +93,21 @@ async fn find_copy(
         topic: id.topic.to_string(),
         partition: id.partition,
     };
-    let in_chain = in_bucket::of_chain(&tier.peek(id).await.ok()?, flaw)
+    let in_chain = in_bucket::of_chain(&tier.peek(id).await.ok()?, corrupt)
         .await
         .ok()?;
-    Some(in_bucket::fit(io, flaw, in_chain).await.filter(has_bytes))
+    Some(
+        in_bucket::fit(io, corrupt, in_chain)
+            .await
+            .filter(has_bytes),
+    )
 }
 
-async fn write(partition: &TopicPartition, flaw: Flaw, patch: Patch, io: &Pool) {
-    let offsets = flaw.offsets();
-    let path = flaw.path.clone();
-    let reason = flaw.damage.reason.clone();
-    if let Ok(Ok(())) = io.run(move || flaw.write(&patch)).await {
+async fn write(partition: &TopicPartition, corrupt: CorruptRange, patch: Patch, io: &Pool) {
+    let offsets = corrupt.offsets();
+    let path = corrupt.path.clone();
+    let reason = corrupt.damage.reason.clone();
+    if let Ok(Ok(())) = io.run(move || corrupt.write(&patch)).await {
         tracing::warn!(%partition, ?offsets, path = %path.display(), reason, "repaired records that were damaged on this disk");
     }
 }

@@ -140,7 +140,10 @@ impl ReplicaManager {
         };
         let from = old.log.log_end_offset();
         let to = start.next_offset;
-        let succession = old.log.expect_successor(start.log_start_offset, to);
+        let succession = old
+            .log
+            .lifecycle()
+            .expect_successor(start.log_start_offset, to);
         if !Follower::of(old).delete_for_restart(position, start)? {
             return Ok(None);
         }
@@ -151,9 +154,9 @@ impl ReplicaManager {
         let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, config, start));
         let new = log.map(|log| {
-            succession.complete(&log);
+            succession.complete(log.lifecycle());
             // Without this checkpoint, the replica needs the bucket before it can lead after a crash.
-            if let Err(error) = log.persist_log_start_soon() {
+            if let Err(error) = log.start().persist_soon() {
                 tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
             }
             let remote = self.chain(&topic.image, number);
@@ -287,7 +290,7 @@ impl ReplicaManager {
                 .and_then(|it| it.last_rewind(id, index));
             last.is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= unclean)
         };
-        local.and_then(Log::latest_epoch) < unclean && (local.is_none() || !has_rewound())
+        local.and_then(|log| log.epochs().latest()) < unclean && (local.is_none() || !has_rewound())
     }
 
     /// Returns `true` if a starting leader may lack committed records, and can record a rewind (H-10).
@@ -313,7 +316,8 @@ impl ReplicaManager {
         self.tier.is_some()
             && (settings.may_have_chain()
                 || topic.cleanup_policy.compact && is_exported
-                || local.is_none_or(|log| log.log_end_offset() == 0 || log.depends_on_bucket()))
+                || local
+                    .is_none_or(|log| log.log_end_offset() == 0 || log.start().depends_on_bucket()))
     }
 
     /// Returns `true` if the bucket may have records that the log does not know about. This happens
@@ -324,10 +328,10 @@ impl ReplicaManager {
         image: &PartitionImage,
         settings: &TopicSettings,
     ) -> bool {
-        let lacks_start = local.is_some_and(|log| !log.is_log_start_known());
-        let lacks_end = local.and_then(Log::latest_epoch) < image.unclean_epoch();
-        let is_tiered =
-            settings.topic.remote_storage_enable || local.is_some_and(Log::depends_on_bucket);
+        let lacks_start = local.is_some_and(|log| !log.start().is_known());
+        let lacks_end = local.and_then(|log| log.epochs().latest()) < image.unclean_epoch();
+        let is_tiered = settings.topic.remote_storage_enable
+            || local.is_some_and(|log| log.start().depends_on_bucket());
         (lacks_start || lacks_end) && is_tiered && self.tier.is_some()
     }
 

@@ -72,12 +72,13 @@ impl ReplicaManager {
         let log = self.log_dirs.log(&id, topic.id());
         // Removing a replica raises the leader epoch. If the metadata's epoch is not above the
         // log's epoch, the metadata may be outdated, so the log must not be deleted.
-        let is_newer = log.as_ref().and_then(|log| log.latest_epoch()) < Some(image.leader_epoch);
+        let is_newer =
+            log.as_ref().and_then(|log| log.epochs().latest()) < Some(image.leader_epoch);
         if is_newer && image.former_replicas().contains(&self.node_id) {
             if let Some(log) = log {
                 if self.may_have_lost_records(&log, old, image) {
                     tracing::error!(
-                        partition = %id, folder = ?log.set_aside(), is_certain = false,
+                        partition = %id, folder = ?log.lifecycle().set_aside(), is_certain = false,
                         "the new leader lacks committed records: they are set aside"
                     );
                     self.broker_context
@@ -91,7 +92,7 @@ impl ReplicaManager {
             self.delete_unserved(topic, index, None);
         } else if let Some(log) = log {
             tracing::warn!(
-                partition = %id, folder = ?log.set_aside(),
+                partition = %id, folder = ?log.lifecycle().set_aside(),
                 "the metadata does not list this broker as a current or former replica (a restored backup?): the log is set aside"
             );
         }
@@ -112,7 +113,7 @@ impl ReplicaManager {
         });
         let matched_in = matched
             .map(|it| it.leader_epoch)
-            .max(log.leader_epochs().latest_before(end));
+            .max(log.epochs().history().latest_before(end));
         let rewound_in = (self.broker_context.rewind_history.lock().as_ref())
             .and_then(|it| it.last_rewind(log.topic_id(), log.partition().partition))
             .map(|it| it.leader_epoch);
@@ -132,7 +133,7 @@ impl ReplicaManager {
                 self.tails
                     .keep_or_delete(log, !is_unsettled, image, &self.config.get())
             }
-            None => log.delete(),
+            None => log.lifecycle().delete(),
         }
     }
 

@@ -16,7 +16,7 @@ pub(super) fn outlasts_truncation(partition: &Partition, to: Offset, leader_star
     let shares_nothing = start < to && to <= leader_start;
     // The truncated records may have replaced earlier ones, which count again.
     let may_lack_keys = (partition.config().cleanup_policy.compact
-        || partition.log.cleanings().is_some())
+        || partition.log.compaction().cleanings().is_some())
         && to < set_aside::committed_end(partition);
     (starts_too_late || shares_nothing || may_lack_keys) && !partition.members().is_electable()
 }
@@ -25,7 +25,7 @@ pub(super) fn outlasts_truncation(partition: &Partition, to: Offset, leader_star
 /// epochs below its start, so it reports no divergence, and it may have deleted the marker.
 pub(super) fn may_lack_marker(partition: &Partition, leader_start: Offset) -> bool {
     partition.log.log_end_offset() == leader_start
-        && partition.log.open_transactions().count > 0
+        && partition.log.producers().open_transactions().count > 0
         && !set_aside::is_skipped(partition, leader_start)
 }
 

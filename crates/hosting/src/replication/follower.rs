@@ -168,7 +168,7 @@ impl<'p> Follower<'p> {
         let log_start = self.first_servable_offset(&replica);
         drop(replica);
         self.follow_high_watermark(committed);
-        let last_epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
+        let last_epoch = log.epochs().history().latest_before(offset).unwrap_or(-1);
         Some(FollowerPosition {
             leader,
             leader_epoch,
@@ -178,7 +178,7 @@ impl<'p> Follower<'p> {
             needs_copy,
             is_outdated: false,
             may_diverge,
-            may_lack_marker: may_diverge && log.open_transactions().count > 0,
+            may_lack_marker: may_diverge && log.producers().open_transactions().count > 0,
         })
     }
 
@@ -204,7 +204,7 @@ impl<'p> Follower<'p> {
     /// Returns the log end that this replica reports to the controller. Only written records count.
     pub(crate) fn end(self, partition_epoch: i32) -> ReplicaEnd {
         let offset = self.partition.log.written_end_offset();
-        let epoch = self.partition.log.leader_epochs().latest_before(offset);
+        let epoch = self.partition.log.epochs().history().latest_before(offset);
         ReplicaEnd {
             topic_id: self.partition.log.topic_id(),
             partition: self.partition.id.partition,
@@ -255,7 +255,7 @@ impl<'p> Follower<'p> {
         }
         let log = &self.partition.log;
         let roll_with_leader = || match offsets.segment_start == Some(log.log_end_offset()) {
-            true => log.roll(now_ms),
+            true => log.appender().roll(now_ms),
             false => Ok(false),
         };
         roll_with_leader()?;
@@ -264,7 +264,7 @@ impl<'p> Follower<'p> {
             if !may_append(batch.header().partition_leader_epoch, position.leader_epoch) {
                 break;
             }
-            log.append_as_follower(batch, now_ms)?;
+            log.appender().append_as_follower(batch, now_ms)?;
             roll_with_leader()?;
         }
         self.adopt_offsets(position, offsets)?;
@@ -295,7 +295,7 @@ impl<'p> Follower<'p> {
         let mut replica = partition.replica();
         if is_chain_outdated {
             replica.set_reported_tiered_end(0);
-            if log.depends_on_bucket() {
+            if log.start().depends_on_bucket() {
                 return Some(Followed::MustCopyAgain);
             }
         }
@@ -306,7 +306,9 @@ impl<'p> Follower<'p> {
             partition.broker_context.max_lag_ms(),
         ) {
             Resumption::StartAgain => return Some(Followed::MustCopyAgain),
-            Resumption::BeginCopy if log.tombstones().removed_end() < now.removed_end => {
+            Resumption::BeginCopy
+                if log.compaction().tombstones().removed_end() < now.removed_end =>
+            {
                 return Some(Followed::MustPrepare);
             }
             Resumption::BeginCopy | Resumption::Append => replica.copying = Some(now),
@@ -328,6 +330,7 @@ impl<'p> Follower<'p> {
         } else {
             self.partition
                 .log
+                .compaction()
                 .note_removed_tombstones(offsets.removed_end)
         }
     }
@@ -339,16 +342,14 @@ impl<'p> Follower<'p> {
     ) -> Result<(), LogError> {
         self.follow_high_watermark(offsets.high_watermark);
         // L-26: a log start above the leader's would hide tiered records once this replica leads.
-        let hides_tiered = offsets.log_start < self.partition.log.stored_start_offset()
+        let hides_tiered = offsets.log_start < self.partition.log.start().stored_offset()
             && offsets.tiered_end >= Some(self.partition.log.local_log_start_offset().max(1));
-        if hides_tiered || !self.partition.log.is_log_start_known() {
-            self.partition
-                .log
-                .restore_log_start_offset(offsets.log_start)?;
+        if hides_tiered || !self.partition.log.start().is_known() {
+            self.partition.log.start().restore(offsets.log_start)?;
         }
-        let is_raised = offsets.log_start > self.partition.log.stored_start_offset();
+        let is_raised = offsets.log_start > self.partition.log.start().stored_offset();
         if is_raised {
-            self.partition.log.set_log_start_offset(offsets.log_start)?;
+            self.partition.log.start().advance_to(offsets.log_start)?;
         }
         if hides_tiered || is_raised {
             self.partition.configure(None);
@@ -356,7 +357,7 @@ impl<'p> Follower<'p> {
         // H-7: the leader has all records on its disk, and the bucket's copy is about to go. The copy
         // does not wait for other replicas, or this log could join the ISR without its older records.
         if offsets.tiered_end == Some(0)
-            && self.partition.log.depends_on_bucket()
+            && self.partition.log.start().depends_on_bucket()
             && self.partition.settings().ends_tiering
         {
             damage::note(self.partition, position.leader_epoch, true);
@@ -419,7 +420,7 @@ impl<'p> Follower<'p> {
             return Ok(false);
         }
         match position.needs_copy || position.is_outdated {
-            true => self.partition.log.delete()?,
+            true => self.partition.log.lifecycle().delete()?,
             false => set_aside::or_delete(self.partition, start, position.leader)?,
         }
         drop(role);
@@ -439,7 +440,7 @@ impl<'p> Follower<'p> {
         if !self.is_following(position) {
             return Ok(());
         }
-        let local = self.partition.log.end_offset_for_epoch(leader_end.epoch);
+        let local = self.partition.log.epochs().end_offset_for(leader_end.epoch);
         let end_of = |end: EpochEnd| EpochPosition {
             epoch: end.epoch,
             end_offset: end.end_offset,
@@ -453,13 +454,13 @@ impl<'p> Follower<'p> {
         }
         let start = self.partition.log.local_log_start_offset();
         let before = self.partition.log.log_end_offset();
-        let truncated = self.partition.log.truncate_to(to.max(start));
+        let truncated = self.partition.log.truncator().truncate_to(to.max(start));
         if matches!(truncated, Err(LogError::Corrupt { .. })) {
             // The damaged records can be copied from the leader.
             damage::note(self.partition, position.leader_epoch, true);
         }
         let after = truncated?;
-        self.partition.log.forget_empty_epochs();
+        self.partition.log.epochs().forget_empty();
         tracing::info!(
             partition = %self.partition.id, from = before, to = after, leader = %position.leader,
             "removed records that the leader does not have"

@@ -83,6 +83,7 @@ impl<'p> Leader<'p> {
         let lowest = isr.lowest_position(partition.clock.monotonic_ms().saturating_sub(max_lag_ms));
         partition
             .log
+            .compaction()
             .tombstones()
             .keep_from(lowest.unwrap_or(Offset::MAX));
     }
@@ -98,7 +99,13 @@ impl<'p> Leader<'p> {
     /// Returns the offset after the last removed tombstone or marker, if `offset` is below it (H-7).
     pub fn removed_end_above(self, offset: Offset) -> Option<Offset> {
         let log = &self.partition.log;
-        Some(log.tombstones().removed_end().min(log.high_watermark())).filter(|end| *end > offset)
+        Some(
+            log.compaction()
+                .tombstones()
+                .removed_end()
+                .min(log.high_watermark()),
+        )
+        .filter(|end| *end > offset)
     }
 
     /// Returns the offset of a follower's last fetch. The leader forgets it in a new epoch, and when
@@ -151,15 +158,15 @@ impl<'p> Leader<'p> {
         if target < 0 || target > high_watermark {
             return Err(PartitionError::OffsetOutOfRange);
         }
-        let is_new = target > self.partition.log.stored_start_offset();
-        self.partition.log.delete_records_to(target)?;
+        let is_new = target > self.partition.log.start().stored_offset();
+        self.partition.log.start().delete_records_to(target)?;
         Ok(is_new)
     }
 
     fn finish_deletion(self, is_new: bool) -> Result<Offset, PartitionError> {
         // The deletion must survive a crash. Persist the log start even if this call did not
         // move it: an earlier request may have moved it without persisting it yet.
-        self.partition.log.persist_log_start()?;
+        self.partition.log.start().persist()?;
         if is_new {
             self.partition.configure(None);
             self.partition.watchers.wake();
@@ -236,14 +243,14 @@ impl<'p> Leader<'p> {
     pub fn segment_start_from(self, offset: Offset) -> Option<Offset> {
         let is_tiered = self.partition.config().remote_storage_enable;
         is_tiered
-            .then(|| self.partition.log.active_base_offset())
+            .then(|| self.partition.log.segments().active_base_offset())
             .filter(|it| *it >= offset.max(1))
     }
 
     /// Returns the offset after the tiered records, or `None` if this leader does not know it.
     /// It is 0 if nothing is tiered, and once a follower must do without the bucket.
     pub fn end_for_followers(self) -> Option<Offset> {
-        if !self.partition.log.depends_on_bucket() && self.partition.has_ended_tiering() {
+        if !self.partition.log.start().depends_on_bucket() && self.partition.has_ended_tiering() {
             return Some(0);
         }
         self.partition.replica().tiered_end_for_followers()

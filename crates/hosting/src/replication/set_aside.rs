@@ -24,7 +24,7 @@ pub(super) fn committed_end(partition: &Partition) -> Offset {
 fn has_missed_rewind(partition: &Partition) -> bool {
     let (id, index) = partition.identity();
     let log = &partition.log;
-    let epoch = log.leader_epochs().latest_before(log.log_end_offset());
+    let epoch = log.epochs().history().latest_before(log.log_end_offset());
     let rewind_history = partition.broker_context.rewind_history.lock();
     rewind_history
         .as_ref()
@@ -69,7 +69,7 @@ pub(super) fn before_truncation(
             from..committed,
             to < log.high_watermark(),
             leader,
-            &log.copy_aside(from, to)?,
+            &log.truncator().copy_aside(from, to)?,
         );
     }
     if is_only_copy(partition) {
@@ -100,15 +100,22 @@ pub(super) fn or_delete(
     } else {
         partition.chain().exists()
             && !log
-                .leader_epochs()
+                .epochs()
+                .history()
                 .latest_before(local.end)
                 .is_none_or(is_in_chain)
     };
     if local.is_empty() || !is_lost {
-        return log.delete();
+        return log.lifecycle().delete();
     }
     let is_certain = local.start < log.high_watermark();
-    report(partition, local, is_certain, leader, &log.set_aside()?);
+    report(
+        partition,
+        local,
+        is_certain,
+        leader,
+        &log.lifecycle().set_aside()?,
+    );
     Ok(())
 }
 

@@ -125,11 +125,11 @@ pub(super) fn remove_log(
 ) -> Result<Option<PathBuf>, RestoreError> {
     let local = log.local_log_start_offset()..log.log_end_offset();
     match copied_end.map(|end| invariants::check_discard(local, end)) {
-        Some(Ok(())) => return Ok(log.delete().map(|()| None)?),
+        Some(Ok(())) => return Ok(log.lifecycle().delete().map(|()| None)?),
         Some(Err(violation)) if !accepts_loss => return Err(violation.into()),
         Some(Err(_)) | None => {}
     }
-    let folder = log.set_aside()?;
+    let folder = log.lifecycle().set_aside()?;
     dirs.remove_strays(&|_| false);
     Ok(Some(folder))
 }
@@ -148,7 +148,7 @@ fn discard_local_log(
         let there = start.leader_epochs.end_offset_for(epoch, tiered);
         there.epoch == epoch && there.end_offset >= local
     };
-    let newest = log.leader_epochs().latest_before(local);
+    let newest = log.epochs().history().latest_before(local);
     let copied_end = newest.is_none_or(is_in_bucket).then_some(tiered);
     match remove_log(dirs, log, copied_end, accepts_loss)? {
         None => {
@@ -176,18 +176,18 @@ pub(crate) fn open_log(
         (Some(log), Some(mut start))
             if !has_tiered_records(&log, &start.leader_epochs, start.next_offset) =>
         {
-            if log.is_log_start_known() {
+            if log.start().is_known() {
                 // The bucket may not reflect the latest DeleteRecords yet.
-                let known = log.stored_start_offset().min(start.next_offset);
+                let known = log.start().stored_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
             discard_local_log(dirs, &log, &start, accepts_loss)?;
             let log = dir.create_log_at(id.clone(), topic_id, config, &start)?;
-            log.persist_log_start()?;
+            log.start().persist()?;
             Ok(log)
         }
         (Some(log), Some(start)) => {
-            if !log.is_log_start_known() {
+            if !log.start().is_known() {
                 // S-20: if the bucket ends before the local log starts, the records in between were
                 // deleted while tiering was disabled. The tiered records are then no longer part of
                 // the log.
@@ -200,20 +200,20 @@ pub(crate) fn open_log(
                     tracing::warn!(partition = %id, tiered, local_start, "the tiered records end before the local log starts: only the local records stay readable");
                     local_start
                 };
-                log.restore_log_start_offset(log_start)?;
+                log.start().restore(log_start)?;
             }
             if start.next_offset >= log.local_log_start_offset() {
                 // L-23: skip epochs below the log start, which the bucket may still have.
                 let known = start
                     .leader_epochs
-                    .between(log.stored_start_offset(), Offset::MAX);
-                log.restore_leader_epochs(&known)?;
+                    .between(log.start().stored_offset(), Offset::MAX);
+                log.epochs().restore(&known)?;
             }
             Ok(log)
         }
         (Some(log), None) => {
             // Nothing is tiered, so the local log start is correct.
-            log.restore_log_start_offset(log.log_start_offset())?;
+            log.start().restore(log.log_start_offset())?;
             Ok(log)
         }
         (None, Some(start)) => Ok(dir.create_log_at(id.clone(), topic_id, config, &start)?),
@@ -294,7 +294,7 @@ mod tests {
             let dirs = fixture.open();
             let log = fixture.restore(&dirs, start(40, tiered_end));
             assert_eq!(log.log_start_offset(), log_start, "tiered to {tiered_end}");
-            assert!(log.is_log_start_known());
+            assert!(log.start().is_known());
             assert_eq!(log.log_end_offset(), tiered_end.max(1000));
         }
     }
@@ -304,7 +304,7 @@ mod tests {
     fn a_recreated_log_keeps_its_advanced_log_start() {
         let fixture = Fixture::new();
         let dirs = fixture.open();
-        fixture.make(&dirs).delete_records_to(700).unwrap();
+        fixture.make(&dirs).start().delete_records_to(700).unwrap();
         let log = fixture.restore(&dirs, start(40, 1200));
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (700, 1200));
         // Drop without closing, as in a crash.
@@ -320,7 +320,7 @@ mod tests {
             let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
             batch.append(1, None, Some(b"v"), &[]).unwrap();
             let batch = batch.build().unwrap();
-            log.append_as_leader(batch, epoch, 1).unwrap();
+            log.appender().append_as_leader(batch, epoch, 1).unwrap();
         }
     }
 
@@ -390,7 +390,7 @@ mod tests {
     fn epochs_are_restored_from_the_log_start() {
         let fixture = Fixture::new();
         let dirs = fixture.open();
-        fixture.make(&dirs).delete_records_to(700).unwrap();
+        fixture.make(&dirs).start().delete_records_to(700).unwrap();
         let epochs = LeaderEpochs::decode("0\n3\n0 40\n2 500\n3 800\n").unwrap();
         let log = fixture.restore(
             &dirs,
@@ -399,6 +399,6 @@ mod tests {
                 ..start(40, 1000)
             },
         );
-        assert_eq!(log.leader_epochs().encode(), "0\n2\n2 700\n3 800\n");
+        assert_eq!(log.epochs().history().encode(), "0\n2\n2 700\n3 800\n");
     }
 }

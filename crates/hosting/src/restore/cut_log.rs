@@ -36,14 +36,16 @@ pub(super) fn end_of(log: &Log) -> LogEnd {
     let offset = log.log_end_offset();
     LogEnd {
         offset,
-        epoch: log.leader_epochs().latest_before(offset),
+        epoch: log.epochs().history().latest_before(offset),
         is_empty: log.local_log_start_offset() >= offset,
     }
 }
 
 /// Returns `true` if the cut has records or offsets that come after the log's.
 pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>, tiered_end: Offset) -> bool {
-    log.is_none_or(|log| end_of(log).is_before(exported, tiered_end, |at| log.epoch_for_offset(at)))
+    log.is_none_or(|log| {
+        end_of(log).is_before(exported, tiered_end, |at| log.epochs().epoch_for_offset(at))
+    })
 }
 
 /// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
@@ -92,7 +94,8 @@ impl CutLoad<'_> {
         if !is_ahead(exported, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
             if end.is_empty
-                && (log.stored_start_offset() + 1..=end.offset).contains(&exported.log_start_offset)
+                && (log.start().stored_offset() + 1..=end.offset)
+                    .contains(&exported.log_start_offset)
             {
                 self.finish(&log).await?;
             }
@@ -108,7 +111,7 @@ impl CutLoad<'_> {
             true => {
                 self.fill(
                     log.clone(),
-                    self.layout(log.stored_start_offset(), end.offset),
+                    self.layout(log.start().stored_offset(), end.offset),
                 )
                 .await
             }
@@ -278,7 +281,7 @@ impl CutLoad<'_> {
                 );
             }
             let log = dir.create_log_at(it.id.clone(), it.topic_id, config, &start)?;
-            log.persist_log_start()?;
+            log.start().persist()?;
             Ok(log)
         })
         .await
@@ -304,9 +307,11 @@ impl CutLoad<'_> {
             }
             let target = Arc::clone(log);
             on_disk(self.host, self.queued, move |host, _| {
-                target.forget_empty_epochs();
+                target.epochs().forget_empty();
                 for batch in batches {
-                    target.append_as_follower(batch, host.clock.now_ms())?;
+                    target
+                        .appender()
+                        .append_as_follower(batch, host.clock.now_ms())?;
                 }
                 Ok(())
             })
@@ -314,7 +319,10 @@ impl CutLoad<'_> {
             unflushed += piece.bytes;
             if unflushed >= FLUSH_BYTES || !is_whole {
                 let target = Arc::clone(log);
-                self.host.io.run(move || target.flush_appended()).await??;
+                self.host
+                    .io
+                    .run(move || target.flusher().flush_appended())
+                    .await??;
                 unflushed = 0;
             }
             if !is_whole {
@@ -330,18 +338,22 @@ impl CutLoad<'_> {
         let start = self.exported.log_start_offset;
         let is_compacted = self.exported.content == Content::Compacted;
         let flushed = Arc::clone(&log);
-        self.host.io.run(move || flushed.flush_appended()).await??;
+        self.host
+            .io
+            .run(move || flushed.flusher().flush_appended())
+            .await??;
         on_disk(self.host, self.queued, move |_, _| {
             if log.written_end_offset() < log.log_end_offset() {
                 return Err(LogError::DiskFull(log.log_dir()).into());
             }
             if is_compacted {
-                log.note_removed_tombstones(log.log_end_offset())?;
+                log.compaction()
+                    .note_removed_tombstones(log.log_end_offset())?;
             }
             log.set_high_watermark(log.log_end_offset());
-            if start > log.stored_start_offset() {
-                log.set_log_start_offset(start)?;
-                log.persist_log_start()?;
+            if start > log.start().stored_offset() {
+                log.start().advance_to(start)?;
+                log.start().persist()?;
             }
             Ok(())
         })

@@ -91,9 +91,9 @@ async fn search_chain(
 fn search_log(log: &Log, unfinished_ms: i64) -> Vec<Search> {
     let mut all = Vec::new();
     let mut budget = SEARCH_BYTES;
-    for (producer_id, entry) in log.producers() {
+    for (producer_id, entry) in log.producers().entries() {
         let first_offset = entry.current_txn_first_offset;
-        if first_offset < 0 || producer_id >= Log::IMPORTED_PRODUCER {
+        if first_offset < 0 || producer_id >= strandline_log::IMPORTED_PRODUCER {
             continue;
         }
         let mut open = OpenTransaction {
@@ -157,7 +157,7 @@ fn headers(
     let mut at = offsets.start.max(log.local_log_start_offset());
     let end = log.log_end_offset();
     while at < offsets.end.min(end) {
-        let read = log.read(at, READ_BYTES, end, true)?;
+        let read = log.reader().read(at, READ_BYTES, end, true)?;
         for batch in read.batches()? {
             each(&batch.header());
         }

@@ -187,7 +187,7 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
         Some(Content::Nothing) | None => !queued.id.topic.is_internal(),
     };
     queued.settings.may_have_chain()
-        || local.is_some_and(Log::depends_on_bucket)
+        || local.is_some_and(|log| log.start().depends_on_bucket())
         || exported.is_some_and(|it| it.tiered_end > it.log_start_offset)
         || is_lost && may_have_history
 }
@@ -252,9 +252,9 @@ async fn open(
         // If the topic drops records, the tiered ones are part of the log even if a gap follows.
         if topic.strandline_tier_outage_policy == OutagePolicy::Drop
             && let Some(log) = dirs.log(&it.id, it.topic_id) && let Some(start) = &start
-            && !log.is_log_start_known()
+            && !log.start().is_known()
         {
-            log.restore_log_start_offset(start.log_start_offset)?;
+            log.start().restore(start.log_start_offset)?;
         }
         // An undeleted topic is expected to have no log.
         if dirs.log(&it.id, it.topic_id).is_none() && let Some(start) = &start

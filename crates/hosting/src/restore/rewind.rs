@@ -123,7 +123,7 @@ async fn question(
     let read = move || {
         // Without a cut, the last record tells best when the log fell out of sync.
         let newest = (point_ms == 0)
-            .then(|| log.max_timestamp_record().ok()?)
+            .then(|| log.time_lookup().max_timestamp_record().ok()?)
             .flatten();
         newest.map_or(point_ms, |it| it.timestamp)
     };
@@ -237,10 +237,10 @@ async fn append_markers(
 ) -> Result<(), RestoreError> {
     let log = Arc::clone(&it.log);
     on_disk(host, &it.queued, move |host, queued| {
-        let producers = log.producers();
+        let producers = log.producers().entries();
         let epoch = queued.image.leader_epoch;
         let now_ms = host.clock.now_ms();
-        log.begin_leadership(epoch)?;
+        log.epochs().begin_leadership(epoch)?;
         for (open, committed) in ends {
             // The coordinator may repeat the marker, with its own epochs.
             let coordinator_epoch = producers
@@ -251,7 +251,7 @@ async fn append_markers(
                 coordinator_epoch,
             };
             let batch = marker.to_batch(open.producer_id, open.epoch, now_ms);
-            log.append_as_leader(
+            log.appender().append_as_leader(
                 batch.map_err(strandline_log::AppendError::from)?,
                 epoch,
                 now_ms,
@@ -261,7 +261,9 @@ async fn append_markers(
     })
     .await?;
     let log = Arc::clone(&it.log);
-    host.io.run(move || log.flush_appended()).await??;
+    host.io
+        .run(move || log.flusher().flush_appended())
+        .await??;
     match it.log.written_end_offset() < it.log.log_end_offset() {
         true => Err(LogError::DiskFull(it.log.log_dir()).into()),
         false => Ok(()),

@@ -115,7 +115,7 @@ impl Gauges {
         } else {
             0
         };
-        let missing = progress.missing(start.max(partition.log().stored_start_offset())..end);
+        let missing = progress.missing(start.max(partition.log().start().stored_offset())..end);
         self.offsets
             .set(missing.iter().map(|it| it.end - it.start).sum());
         if tiered_end < end
@@ -160,7 +160,7 @@ impl Gauges {
             .unwrap_or_default();
         let start = progress
             .history_end
-            .max(self.partition.log().stored_start_offset());
+            .max(self.partition.log().start().stored_offset());
         Some(
             TableState {
                 done,

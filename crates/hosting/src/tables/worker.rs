@@ -364,7 +364,7 @@ impl Worker {
         let step_input = StepInput {
             settings: table_settings(&partition.config(), self.shared.level()),
             epoch: self.partition.epoch(),
-            log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
+            log_start_offset: lasting_log_start(partition.log().start().stored_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
             history_bytes: self.shared.pace_history(0),

@@ -188,7 +188,7 @@ impl Work for Copying {
                     || versions.contains_key(&partition.identity())
                         && (it.is_outdated || it.copy.has_objects() != fits)
             });
-            if is_due && !partition.log.is_disk_full() {
+            if is_due && !partition.log.disk().is_full() {
                 let wanted = Wanted {
                     facts,
                     at_ms: now_ms,

@@ -48,8 +48,8 @@ pub(crate) fn free_below(partition: &Partition, end: Offset) -> bool {
     }
     let log = &partition.log;
     // This fails only if the log is closed.
-    let _ = log.roll_below(end, partition.clock.now_ms());
-    let sealed_end = log.active_base_offset();
+    let _ = log.appender().roll_below(end, partition.clock.now_ms());
+    let sealed_end = log.segments().active_base_offset();
     upload_below(partition, sealed_end);
     if awaits_cut(partition, sealed_end.min(log.last_stable_offset())) {
         partition.broker_context.urgent_work.needs_cut.notify_one();
@@ -65,7 +65,8 @@ pub(crate) fn awaits_cut(partition: &Partition, end: Offset) -> bool {
         .map(|it| it.tiering.in_cut.clone());
     let log = &partition.log;
     cut.is_some_and(|cut| {
-        cut.end < end.min(log.transactions_end()) || cut.start < log.stored_start_offset()
+        cut.end < end.min(log.producers().transactions_end())
+            || cut.start < log.start().stored_offset()
     }) && snapshot::needs_cuts(partition)
 }
 
@@ -75,7 +76,7 @@ pub(crate) fn open_end(partition: &Partition) -> Option<Offset> {
     let end = replica.term()?.tiering.demanded_end;
     (end > replica
         .last_known_tiered_end()
-        .max(partition.log.stored_start_offset()))
+        .max(partition.log.start().stored_offset()))
     .then_some(end)
 }
 

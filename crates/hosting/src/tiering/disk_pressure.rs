@@ -153,19 +153,21 @@ impl Round {
             let must_roll = rolls.as_ref().is_some_and(|rolls| rolls.contains(&at));
             if must_roll {
                 // This fails only if the log is closed.
-                let _ = log.roll_below(it.active_base + 1, partition.clock.now_ms());
+                let _ = log
+                    .appender()
+                    .roll_below(it.active_base + 1, partition.clock.now_ms());
             }
             // Only another request shows that a leader can upload again.
             if !(must_roll || rolls.is_some() && it.space.sealed > 0 || it.is_blocked) {
                 continue;
             }
-            let end = log.active_base_offset();
+            let end = log.segments().active_base_offset();
             match it.leader {
                 // A full follower can give up its whole log once the bucket has passed it.
                 Some(id) => self.requests.upload(
                     id,
                     partition.identity(),
-                    end + i64::from(log.is_disk_full()),
+                    end + i64::from(log.disk().is_full()),
                 ),
                 None => drop(demand::free_below(partition, end)),
             }

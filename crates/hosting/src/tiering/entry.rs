@@ -11,10 +11,15 @@ use crate::partition::Partition;
 /// ends at `tiered_end`.
 pub(crate) fn whole_end(partition: &Partition, tiered_end: Offset) -> Option<Offset> {
     let log = &partition.log;
-    if !partition.may_have_cleaned_chain() || log.depends_on_bucket() {
+    if !partition.may_have_cleaned_chain() || log.start().depends_on_bucket() {
         return None;
     }
-    let removed_end = log.tombstones().removed_end().min(log.log_end_offset());
-    let lacks_tombstones = removed_end > tiered_end.max(log.stored_start_offset());
-    (lacks_tombstones || tiered_end == 0 && log.cleanings().is_some()).then_some(removed_end)
+    let removed_end = log
+        .compaction()
+        .tombstones()
+        .removed_end()
+        .min(log.log_end_offset());
+    let lacks_tombstones = removed_end > tiered_end.max(log.start().stored_offset());
+    (lacks_tombstones || tiered_end == 0 && log.compaction().cleanings().is_some())
+        .then_some(removed_end)
 }

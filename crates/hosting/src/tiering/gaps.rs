@@ -26,7 +26,7 @@ pub(crate) async fn find(
     // An upload may have succeeded just before the outage.
     remote.uploader().commit_written(epoch, now_ms).await?;
     remote.chain().refresh_for_gap().await?;
-    log.log_start = partition.log.stored_start_offset();
+    log.log_start = partition.log.start().stored_offset();
     let Some(gap) = plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)) else {
         return Ok(None);
     };
@@ -123,7 +123,8 @@ pub(super) async fn record(
 ) -> Result<(), TieringError> {
     let epochs = partition
         .log
-        .leader_epochs()
+        .epochs()
+        .history()
         .between(offsets.start, offsets.end);
     let starts = epochs.entries().to_vec();
     remote

@@ -55,7 +55,7 @@ pub fn highest_tiered_offset(partition: &Partition) -> Option<Offset> {
 pub fn bytes_to_copy(partition: &Partition) -> u64 {
     match tiered_bytes(partition) {
         Some(_) => untiered_bytes(partition),
-        None => partition.log.size_in_bytes(),
+        None => partition.log.segments().size_in_bytes(),
     }
 }
 
@@ -89,7 +89,7 @@ fn untiered(partition: &Partition) -> (u64, Option<i64>) {
     let from = replica.last_known_tiered_end();
     let tiered_to = replica.term().and_then(|term| term.tiering.tiered_to);
     drop(replica);
-    let waiting = partition.log.suffix_from(from);
+    let waiting = partition.log.segments().suffix_from(from);
     let tiered_to =
         tiered_to.filter(|at| at.offset == from && at.segment_base == waiting.first_base);
     let tiered = tiered_to.map_or(0, |at| at.bytes);

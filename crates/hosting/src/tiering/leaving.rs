@@ -50,7 +50,7 @@ pub fn starts(partition: &Partition) -> Option<(Offset, Offset)> {
     };
     partition
         .has_ended_tiering()
-        .then_some((log.stored_start_offset(), local))
+        .then_some((log.start().stored_offset(), local))
 }
 
 impl Leaving {
@@ -63,7 +63,10 @@ impl Leaving {
         let is_due = match partition.settings().topic.remote_log_delete_on_disable {
             // The purge of a single replica needs no preparation.
             true => partition.is_replicated(),
-            false => has_segments || partition.log.depends_on_bucket() && partition.is_replicated(),
+            false => {
+                has_segments
+                    || partition.log.start().depends_on_bucket() && partition.is_replicated()
+            }
         };
         let is_done = partition.with_progress(epoch, |it| it.may_purge)?;
         (is_due && !is_done && chain.exists()).then_some(Self { partition, epoch })
@@ -85,7 +88,7 @@ impl Leaving {
         };
         let others: Vec<_> = others.iter().map(other).collect();
         let own = LogStarts {
-            stored: log.stored_start_offset(),
+            stored: log.start().stored_offset(),
             local: log.local_log_start_offset(),
         };
         let is_confirmed = settings.topic.remote_log_delete_on_disable;
@@ -94,8 +97,8 @@ impl Leaving {
             Leave::Wait => {}
             Leave::HandOver => drop(damage::hand_over(partition)),
             Leave::RaiseStart => {
-                log.set_log_start_offset(own.local)?;
-                log.persist_log_start()?;
+                log.start().advance_to(own.local)?;
+                log.start().persist()?;
                 partition.configure(None);
                 partition.watchers.wake();
             }

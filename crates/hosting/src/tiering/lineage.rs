@@ -49,7 +49,7 @@ pub(crate) fn has_tiered_records(log: &Log, tiered: &LeaderEpochs, end: Offset) 
     let Some(epoch) = tiered.latest_before(end) else {
         return true;
     };
-    let local = log.end_offset_for_epoch(epoch);
+    let local = log.epochs().end_offset_for(epoch);
     log.local_log_start_offset() >= end || local.epoch == epoch && local.end_offset >= end
 }
 
@@ -57,6 +57,6 @@ pub(crate) fn has_tiered_records(log: &Log, tiered: &LeaderEpochs, end: Offset) 
 /// counts as expired. That happens if the log was lost while tiering was disabled.
 fn reuses_expired_offsets(log: &Log, chain: &Manifest) -> bool {
     let start = chain.log_start_offset;
-    let is_newer = || log.leader_epochs().latest_before(start) > Some(chain.leader_epoch);
-    log.stored_start_offset() < start && (log.log_end_offset() < start || is_newer())
+    let is_newer = || log.epochs().history().latest_before(start) > Some(chain.leader_epoch);
+    log.start().stored_offset() < start && (log.log_end_offset() < start || is_newer())
 }

@@ -15,7 +15,7 @@ use crate::tiering::snapshot;
 pub fn apply(partition: &Partition, now_ms: i64) -> Result<(), LogError> {
     let highest = highest_tiered_offset(partition).min(Some(unpinned(partition, Offset::MAX) - 1));
     retain(partition, now_ms, |now_ms| {
-        partition.log.apply_retention(now_ms, highest)
+        partition.log.retention().apply(now_ms, highest)
     })
 }
 
@@ -74,7 +74,7 @@ pub(super) fn apply_to_sealed(
     // The role may have changed since the caller's decision.
     let highest = highest_tiered_offset(partition).min(Some(unpinned(partition, tiered_end) - 1));
     retain(partition, now_ms, |now_ms| {
-        partition.log.apply_retention_to_sealed(now_ms, highest)
+        partition.log.retention().apply_to_sealed(now_ms, highest)
     })
 }
 
@@ -82,6 +82,7 @@ pub(super) fn apply_to_sealed(
 pub(super) fn delete_below(partition: &Partition, end: Offset) -> u64 {
     match partition
         .log
+        .retention()
         .delete_local_below(end, partition.clock.now_ms())
     {
         Ok(outcome) => {

@@ -48,7 +48,7 @@ pub fn backlog_bytes(partition: &Partition) -> u64 {
     if !plan::is_segment_due(
         &settings,
         &untiered,
-        log.is_disk_full(),
+        log.disk().is_full(),
         partition.clock.now_ms(),
     ) {
         return 0;
@@ -106,15 +106,16 @@ pub(super) fn can_drop_enough(partition: &Partition) -> bool {
 pub(super) fn roll_for_dropping(partition: &Partition) {
     let active = partition
         .log
-        .suffix_from(partition.log.active_base_offset());
+        .segments()
+        .suffix_from(partition.log.segments().active_base_offset());
     if active.bytes >= MIN_ROLL_BYTES && droppable_end(partition).is_some() {
         // This fails only if the log is closed.
-        let _ = partition.log.roll(partition.clock.now_ms());
+        let _ = partition.log.appender().roll(partition.clock.now_ms());
     }
 }
 
 fn sealed_below(partition: &Partition, end: Offset) -> Vec<SegmentStatus> {
-    let mut segments = partition.log.segment_statuses();
+    let mut segments = partition.log.segments().statuses();
     segments.pop();
     segments.retain(|segment| segment.next_offset <= end);
     segments
@@ -124,7 +125,7 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
     // Read this offset first, so that the segments have the markers of all earlier records.
     let last_stable = partition.log.offsets().last_stable;
     let tiered_end = tiered_end(partition);
-    let segments = partition.log.segment_statuses();
+    let segments = partition.log.segments().statuses();
     let aborts_end = segments
         .iter()
         .rfind(|it| it.has_aborts)

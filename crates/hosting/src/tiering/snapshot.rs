@@ -78,7 +78,8 @@ pub(super) fn take(
 /// Returns [`LogState::needs_cuts`]. This visits all producers, which is too slow for a scan.
 pub(super) fn needs_cuts(partition: &Partition) -> bool {
     // Kafka Streams deletes the records of these topics as soon as it has committed their offsets.
-    partition.id.topic.as_str().ends_with("-repartition") || partition.log.has_transactions()
+    partition.id.topic.as_str().ends_with("-repartition")
+        || partition.log.producers().has_transactions()
 }
 
 pub(super) fn settings(partition: &Partition) -> Settings {
@@ -118,12 +119,12 @@ pub(super) fn settings(partition: &Partition) -> Settings {
 pub(super) fn log_state(log: &Log) -> LogState {
     let offsets = log.offsets();
     LogState {
-        log_start: offsets.log_start.min(log.stored_start_offset()),
+        log_start: offsets.log_start.min(log.start().stored_offset()),
         local_log_start: offsets.local_log_start,
         last_stable: offsets.last_stable,
         high_watermark: offsets.high_watermark,
         log_end: offsets.log_end,
-        is_disk_full: log.is_disk_full(),
+        is_disk_full: log.disk().is_full(),
         needs_cuts: false,
         transactions_end: 0,
     }
@@ -145,8 +146,8 @@ pub(super) fn chain_state(remote: &RemotePartition, now_ms: i64) -> ChainState {
 }
 
 pub(super) fn untiered(log: &Log, from: Offset) -> Untiered {
-    let is_sealed = log.active_base_offset() > from;
-    let waiting = log.suffix_from(from);
+    let is_sealed = log.segments().active_base_offset() > from;
+    let waiting = log.segments().suffix_from(from);
     Untiered {
         is_sealed,
         first_append_ms: waiting.first_append_ms,
@@ -174,14 +175,14 @@ pub(super) fn may_free_copies(partition: &Partition) -> bool {
     let settings = partition.settings();
     // H-7: a log that is complete without the bucket stays so while tiering is off.
     let stays_tiered = settings.topic.remote_storage_enable
-        || !settings.ends_tiering && partition.log.depends_on_bucket();
+        || !settings.ends_tiering && partition.log.start().depends_on_bucket();
     stays_tiered && partition.chain().exists()
 }
 
 /// Returns `true` if the bucket is a directory on the log's disk and that disk is full.
 /// Deletions then take priority over uploads.
 pub(crate) fn is_store_full(partition: &Partition) -> bool {
-    partition.log.is_disk_full() && is_store_on_log_disk(partition)
+    partition.log.disk().is_full() && is_store_on_log_disk(partition)
 }
 
 /// Returns `true` if the bucket is a directory on the log's disk.

@@ -94,7 +94,7 @@ impl<'a> TierTurn<'a> {
         let mut state = state.ok_or(TieringError::LeadershipOver { epoch })?;
         // Look for transactions after reading the offsets, so that none below them is missed.
         (state.turn, state.log.needs_cuts) = (self.turn, snapshot::needs_cuts(self.partition));
-        state.log.transactions_end = self.partition.log.transactions_end();
+        state.log.transactions_end = self.partition.log.producers().transactions_end();
         Ok(plan::next_step(&state, now).map(|(step, turn)| {
             self.turn = turn;
             step
@@ -109,7 +109,7 @@ impl<'a> TierTurn<'a> {
             // Hide the tiered records first, even if the store is down.
             let log = Arc::clone(&partition.log);
             on_disk(io, move || {
-                log.set_log_start_offset(log.local_log_start_offset())
+                log.start().advance_to(log.local_log_start_offset())
             })
             .await?;
         }
@@ -136,7 +136,10 @@ impl<'a> TierTurn<'a> {
             }
             Step::Roll(offset) => {
                 let log = Arc::clone(&partition.log);
-                on_disk(io, move || log.roll_below(offset, now_ms).map(drop)).await
+                on_disk(io, move || {
+                    log.appender().roll_below(offset, now_ms).map(drop)
+                })
+                .await
             }
             Step::RecordGap => gaps::record_dropped(partition, remote, epoch).await,
             Step::Upload(plan) => {
@@ -191,7 +194,7 @@ impl<'a> TierTurn<'a> {
 
     async fn locate(&self, offset: Offset) -> Done {
         let log = Arc::clone(&self.partition.log);
-        let found = on_disk(self.io, move || log.position_of(offset)).await?;
+        let found = on_disk(self.io, move || log.reader().position_of(offset)).await?;
         let position = found.map(|at| Position {
             offset,
             segment_base: at.segment_base,
@@ -205,9 +208,9 @@ impl<'a> TierTurn<'a> {
     async fn save_log_start(&self, start: Offset) -> Done {
         let partition = Arc::clone(self.partition);
         let save = move || {
-            partition.log.set_log_start_offset(start)?;
+            partition.log.start().advance_to(start)?;
             partition.configure(None);
-            partition.log.persist_log_start_soon()
+            partition.log.start().persist_soon()
         };
         on_disk(self.io, save).await
     }
@@ -232,7 +235,7 @@ impl<'a> TierTurn<'a> {
         let log_start_offset = expired.log_start_offset;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
         self.record(|it| it.expired(expired.has_more && segments > 0, interval_ms, now_ms));
-        if log_start_offset <= self.partition.log.stored_start_offset() {
+        if log_start_offset <= self.partition.log.start().stored_offset() {
             return Ok(());
         }
         self.save_log_start(log_start_offset).await
@@ -253,9 +256,9 @@ impl<'a> TierTurn<'a> {
     fn why_start_moved(&self) -> Removal {
         let settings = self.partition.settings();
         let log = &self.partition.log;
-        let is_hold_over =
-            settings.hidden(self.partition.id.partition) == Some((log.stored_start_offset(), true));
-        if settings.topic.remote_log_delete_on_disable && !log.depends_on_bucket() {
+        let is_hold_over = settings.hidden(self.partition.id.partition)
+            == Some((log.start().stored_offset(), true));
+        if settings.topic.remote_log_delete_on_disable && !log.start().depends_on_bucket() {
             Removal::TieringEnded
         } else if is_hold_over || !snapshot::is_uploading(self.partition) {
             Removal::Retention

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::{Parallelism, Pool};
-use strandline_log::{Damage, Flaw, LogError, LogRange};
+use strandline_log::{CorruptRange, Damage, LogError, LogRange};
 use strandline_partition::tiering::Upload;
 use strandline_records::Recompression;
 use strandline_tiering::{
@@ -81,7 +81,7 @@ impl Uploader<'_> {
     async fn upload_whole(&self, limit: Offset) -> Result<usize, TieringError> {
         let partition = self.partition;
         let staged = self
-            .stage(partition.log.stored_start_offset()..limit)
+            .stage(partition.log.start().stored_offset()..limit)
             .await?;
         if !staged.is_empty() {
             self.remote
@@ -113,7 +113,7 @@ impl Uploader<'_> {
         staged: &mut Vec<Staged>,
     ) -> Result<(), TieringError> {
         let log = &self.partition.log;
-        let cleanings = log.cleanings();
+        let cleanings = log.compaction().cleanings();
         let mut from = offsets.start;
         let limit = offsets.end;
         while from < limit
@@ -128,7 +128,7 @@ impl Uploader<'_> {
             );
         }
         // The local cleaner may have finished its last swap in the meantime.
-        (log.cleanings() == cleanings)
+        (log.compaction().cleanings() == cleanings)
             .then_some(())
             .ok_or(TieringError::SegmentsChanged)
     }
@@ -187,7 +187,7 @@ impl Uploader<'_> {
 
     async fn range(&self, from: Offset, limit: Offset) -> Result<Option<LogRange>, TieringError> {
         let log = Arc::clone(&self.partition.log);
-        on_disk(self.io, move || log.range_from(from, limit)).await
+        on_disk(self.io, move || LogRange::of(&log, from, limit)).await
     }
 
     async fn upload(
@@ -219,12 +219,12 @@ impl Uploader<'_> {
         Ok(())
     }
 
-    /// Returns `false` if aborted records before the flaw would count as committed without its markers.
-    async fn may_skip(&self, flaw: &Flaw) -> bool {
+    /// Returns `false` if aborted records before the corrupt range would count as committed without its markers.
+    async fn may_skip(&self, corrupt: &CorruptRange) -> bool {
         let log = Arc::clone(&self.partition.log);
-        let flaw = flaw.clone();
-        let from = flaw.damage.from;
-        let aborts = on_disk(self.io, move || log.aborts_in(&flaw)).await;
+        let corrupt = corrupt.clone();
+        let from = corrupt.damage.from;
+        let aborts = on_disk(self.io, move || log.aborts().aborts_in(&corrupt)).await;
         aborts.is_ok_and(|all| all.iter().all(|it| it.first_offset >= from))
     }
 
@@ -242,7 +242,8 @@ impl Uploader<'_> {
         }
         .max(log.local_log_start_offset());
         let next = log
-            .segment_statuses()
+            .segments()
+            .statuses()
             .into_iter()
             .map(|it| it.next_offset)
             .find(|it| *it > base && !is_whole);
@@ -255,10 +256,10 @@ impl Uploader<'_> {
             from, to, reason, ..
         } = match first {
             None => return self.run_once(plan).await,
-            Some((flaw, true))
-                if !is_whole && flaw.damage.to <= plan.limit && self.may_skip(flaw).await =>
+            Some((corrupt, true))
+                if !is_whole && corrupt.damage.to <= plan.limit && self.may_skip(corrupt).await =>
             {
-                flaw.damage.clone()
+                corrupt.damage.clone()
             }
             Some(_) => return Err(error),
         };
@@ -275,7 +276,7 @@ impl Uploader<'_> {
         );
         gaps::record(partition, self.remote, from..to, self.epoch).await?;
         partition.with_progress(self.epoch, |it| {
-            it.uploaded(Some(to) == next && to <= log.active_base_offset())
+            it.uploaded(Some(to) == next && to <= log.segments().active_base_offset())
         });
         Ok(1)
     }

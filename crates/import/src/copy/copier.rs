@@ -238,6 +238,7 @@ impl Copier {
                     })
                     .or(obstacle),
                 open: log
+                    .producers()
                     .imported_transactions()
                     .iter()
                     .map(|(id, it)| {

@@ -96,7 +96,7 @@ impl Search<'_> {
     ) -> Result<Option<Offset>, Fault> {
         let log = &routed.0.partition.log;
         let start = self.offset(routed, EARLIEST, false).await?;
-        let open = log.imported_transactions().into_iter();
+        let open = log.producers().imported_transactions().into_iter();
         let mut firsts = open.map(|it| it.1.current_txn_first_offset);
         if let Some(first) = firsts.find(|it| (start..stable_end).contains(it)) {
             return Err(recheck::missed("marker of the transaction", first));

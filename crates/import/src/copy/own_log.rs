@@ -32,7 +32,7 @@ pub(super) async fn last_batch(
     let read = node
         .host
         .io
-        .run(move || log.read(end - 1, 1, end, true)?.batches())
+        .run(move || log.reader().read(end - 1, 1, end, true)?.batches())
         .await;
     Ok(read
         .map_err(|it| failed(&it))?

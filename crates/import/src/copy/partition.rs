@@ -105,14 +105,14 @@ impl PartitionCopy {
         import: &TopicImport,
         now_ms: i64,
     ) -> Self {
-        let segments = partition.log.segment_statuses();
+        let segments = partition.log.segments().statuses();
         let newest = segments
             .iter()
             .rfind(|it| it.bytes > 0)
             .map(|it| it.largest_timestamp);
         let mut recheck = Recheck::default();
         // The previous leader may have ended before it noticed a missed marker.
-        if is_compacted(import) && !partition.log.imported_transactions().is_empty() {
+        if is_compacted(import) && !partition.log.producers().imported_transactions().is_empty() {
             recheck.raise(0);
         }
         if let Some(end) = import.doubted.get(&partition.id.partition) {
@@ -229,7 +229,7 @@ impl PartitionCopy {
     pub(super) fn obstacle(&self) -> Option<&'static str> {
         if !self.partition.has_enough_in_sync() {
             Some("too few replicas are in sync here")
-        } else if self.partition.log.is_disk_full() || self.partition.log.is_offline() {
+        } else if self.partition.log.disk().is_full() || self.partition.log.is_offline() {
             Some("its disk here is full or offline")
         } else {
             Appender::of(&self.partition)
@@ -317,7 +317,7 @@ impl PartitionCopy {
         let bytes = fetched.iter().map(Batch::size_in_bytes).sum();
         let newest_ms = fetched.iter().map(|it| it.header().max_timestamp).max();
         if end < start && reach > 0 {
-            let open = self.partition.log.imported_transactions();
+            let open = self.partition.log.producers().imported_transactions();
             fetched.splice(0..0, batches::aborts(&open, end..start, &fetched, now_ms)?);
         }
         let all = batches::continuing(end, fetched, reach)?;
@@ -409,7 +409,8 @@ impl PartitionCopy {
     pub(super) async fn trim(&self, node: &Node) -> Result<(), Fault> {
         let partition = Arc::clone(&self.partition);
         let start = self.start();
-        if partition.log.stored_start_offset() < start && partition.log.high_watermark() >= start {
+        if partition.log.start().stored_offset() < start && partition.log.high_watermark() >= start
+        {
             let job = node
                 .host
                 .io

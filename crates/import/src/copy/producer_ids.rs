@@ -3,11 +3,10 @@
 //! Otherwise a producer here could lose its first batches as duplicates. Bits 56 to 61 count the earlier
 //! imports that an id has come through, so those producers stay apart too.
 
-use strandline_log::Log;
+use strandline_log::IMPORTED_PRODUCER;
 use strandline_metadata::TopicImport;
 use strandline_types::ProducerId;
 
-const IMPORTED: ProducerId = Log::IMPORTED_PRODUCER;
 const GENERATION: ProducerId = 1 << 56;
 
 /// The mapping of one topic, which never changes.
@@ -24,16 +23,19 @@ impl ProducerIds {
     }
 
     pub(super) fn own(self, theirs: ProducerId) -> ProducerId {
-        match self.counts_imports && theirs >= IMPORTED {
-            true => IMPORTED | (theirs - IMPORTED + GENERATION) & (IMPORTED - 1),
-            false => IMPORTED | theirs,
+        match self.counts_imports && theirs >= IMPORTED_PRODUCER {
+            true => {
+                IMPORTED_PRODUCER
+                    | (theirs - IMPORTED_PRODUCER + GENERATION) & (IMPORTED_PRODUCER - 1)
+            }
+            false => IMPORTED_PRODUCER | theirs,
         }
     }
 
     pub(super) fn theirs(self, own: ProducerId) -> ProducerId {
-        match self.counts_imports && own >= IMPORTED + GENERATION {
+        match self.counts_imports && own >= IMPORTED_PRODUCER + GENERATION {
             true => own - GENERATION,
-            false => own - IMPORTED,
+            false => own - IMPORTED_PRODUCER,
         }
     }
 }
@@ -55,12 +57,12 @@ mod tests {
             all.insert(7);
             assert!(all.iter().all(|it| ids.theirs(ids.own(*it)) == *it));
             all = all.into_iter().map(|it| ids.own(it)).collect();
-            assert!(all.len() == imports && all.iter().all(|it| *it >= IMPORTED));
+            assert!(all.len() == imports && all.iter().all(|it| *it >= IMPORTED_PRODUCER));
         }
         let earlier = ProducerIds::of(&TopicImport::default());
         assert_eq!(
-            [7, IMPORTED | 7].map(|it| earlier.own(it)),
-            [IMPORTED | 7; 2]
+            [7, IMPORTED_PRODUCER | 7].map(|it| earlier.own(it)),
+            [IMPORTED_PRODUCER | 7; 2]
         );
     }
 }

@@ -11,8 +11,9 @@ use strandline_types::{Offset, millis_or_zero};
 
 use crate::cleaner::plan::GroupFacts;
 use crate::error::LogError;
-use crate::log::{CLEANED, CLEANED_KINDS, FolderGuard};
+use crate::local_log::FolderGuard;
 use crate::segment::{Segment, SegmentFile};
+use crate::swap_steps::{CLEANED, CLEANED_KINDS};
 use crate::sys;
 use crate::transaction_index::{AbortSum, AbortedTransaction};
 

@@ -1,4 +1,4 @@
-//! Decides which records of an older copy replace a flaw in a compacted segment. Does no I/O.
+//! Decides which records of an older copy replace a corrupt range in a compacted segment. Does no I/O.
 //! Rules: H-14.
 //!
 //! The copy may have records that compaction has removed here, together with the tombstones and
@@ -11,7 +11,7 @@ use strandline_records::{Batch, BatchError, Compacted, DecompressedBatch, EndTra
 use strandline_types::{Offset, ProducerId};
 
 use super::retention::placeholder;
-use crate::flaw::{Flaw, has_epoch_of};
+use crate::corruption::{CorruptRange, has_epoch_of};
 
 /// The cleaner's default limit for a decompressed batch.
 const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
@@ -24,18 +24,18 @@ pub(crate) struct Compaction {
     pub(crate) removed_end: Offset,
     /// The last offsets of batches that stay even if they are empty (L-42).
     pub(crate) kept_batches: Vec<Offset>,
-    /// The abort markers that the log still has within the flaw.
+    /// The abort markers that the log still has within the corrupt range.
     pub(crate) abort_markers: Vec<Offset>,
 }
 
-/// The batches for one flaw. [`Refill::scan`] the copy from the flaw on until it is decided, and then
+/// The batches for one corrupt range. [`Refill::scan`] the copy from the corrupt range on until it is decided, and then
 /// [`Refill::take`] its batches once more.
 #[derive(Debug)]
 pub struct Refill {
-    pub(crate) flaw: Flaw,
+    pub(crate) corrupt: CorruptRange,
     pub(crate) batches: Vec<Batch>,
     log: Compaction,
-    /// The newest committed offset of each key in the flaw.
+    /// The newest committed offset of each key in the corrupt range.
     newest: HashMap<Vec<u8>, Option<Offset>>,
     /// The records with those keys whose markers have not come yet.
     open: HashMap<ProducerId, Vec<(Vec<u8>, Offset)>>,
@@ -45,9 +45,9 @@ pub struct Refill {
 }
 
 impl Refill {
-    pub(crate) fn new(flaw: Flaw, log: Compaction) -> Self {
+    pub(crate) fn new(corrupt: CorruptRange, log: Compaction) -> Self {
         Self {
-            flaw,
+            corrupt,
             batches: Vec::new(),
             log,
             newest: HashMap::new(),
@@ -58,21 +58,21 @@ impl Refill {
         }
     }
 
-    /// Returns the offsets whose records may have cancelled those of the flaw.
+    /// Returns the offsets whose records may have cancelled those of the corrupt range.
     fn compacted(&self) -> Range<Offset> {
-        let Range { start, end } = self.flaw.offsets();
+        let Range { start, end } = self.corrupt.offsets();
         start..end.max(self.log.cleaned_to).max(self.log.removed_end)
     }
 
     /// Takes the copy's next batch into account. Fails if it cannot be decoded.
     pub fn scan(&mut self, batch: Batch) -> Result<(), BatchError> {
         let header = batch.header();
-        let offsets = self.flaw.offsets();
+        let offsets = self.corrupt.offsets();
         self.scanned_end = header.next_offset();
         if header.last_offset() < offsets.start {
             return Ok(());
         }
-        self.is_foreign |= !has_epoch_of(&self.flaw.epochs, &header);
+        self.is_foreign |= !has_epoch_of(&self.corrupt.epochs, &header);
         let is_own = header.base_offset < offsets.end;
         self.records += i64::from(header.record_count) * i64::from(is_own);
         let mut committed = Vec::new();
@@ -110,14 +110,14 @@ impl Refill {
 
     /// Returns `false` if the copy has another history, or may lack a tombstone that the log needs.
     pub fn is_usable(&self) -> bool {
-        let Range { start, end } = self.flaw.offsets();
+        let Range { start, end } = self.corrupt.offsets();
         !self.is_foreign && (end <= self.log.cleaned_to || self.records >= end - start)
     }
 
     /// Keeps what compaction would have left of the copy's next batch.
     pub fn take(&mut self, batch: Batch) -> Result<(), BatchError> {
         let header = batch.header();
-        let offsets = self.flaw.offsets();
+        let offsets = self.corrupt.offsets();
         let last = header.last_offset();
         if !offsets.contains(&last) {
             return Ok(());
@@ -144,7 +144,7 @@ impl Refill {
             Compacted::Rewritten(batch) => Some(batch),
             Compacted::Nothing if self.log.kept_batches.contains(&last) => Some(batch.emptied()),
             Compacted::Nothing => self
-                .flaw
+                .corrupt
                 .epochs
                 .changes_at(header.base_offset)
                 .then(|| placeholder(&batch)),

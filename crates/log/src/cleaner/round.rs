@@ -18,10 +18,12 @@ use super::source::SegmentSource;
 use super::throttle::Throttle;
 use super::transactions::CleanedTransactions;
 use crate::cleaner::options::CleanerOptions;
+use crate::cleaner::swap::replace_segments;
 use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::leader_epochs::LeaderEpochs;
-use crate::log::{FolderGuard, Log, ProducerPosition};
+use crate::local_log::FolderGuard;
+use crate::log::{Log, ProducerPosition};
 use crate::segment::SegmentId;
 use crate::transaction_index::AbortedTransaction;
 
@@ -95,7 +97,7 @@ impl<'r> Round<'r> {
             throttle,
             max_map_bytes: options.dedupe_buffer_bytes / threads,
             load_factor: options.load_factor,
-            file_generation: log.file_generation(),
+            file_generation: log.local.files.generation(),
             buffer_bytes: options.io_buffer_bytes / threads / 2,
             max_decompressed_bytes: options.max_decompressed_bytes,
             report: CleanReport {
@@ -110,45 +112,48 @@ impl<'r> Round<'r> {
 
     pub(crate) fn run(mut self) -> Result<CleanReport, RoundError> {
         let log = self.log;
-        let _only_writer = log.rewrite_lock.lock();
+        let _only_writer = log.compaction().lock_rewrites();
         // Cleaning needs free space, because it writes new segments before it deletes old ones.
-        self.log.check_space()?;
-        let producers = self.log.producer_positions();
+        self.log.local.dir().check_space()?;
+        let producers = self.log.compaction().producer_positions();
         // A record may only be removed once the record that supersedes it is durable. Removals also
         // depend on transaction markers and on each producer's last batch. These may be past the
         // plan's end, so flush the whole log.
-        if let Err(error) = self.log.flush_appended() {
+        if let Err(error) = self.log.flusher().flush_appended() {
             if error.is_transient() {
                 return Err(RoundError::Failed(error)); // the fsync itself did not fail
             }
             // The kernel reports a failed flush only once. A retry would succeed although data was
             // lost (L-27).
-            self.log.fail_dir(error);
+            self.log.local.fail_dir(error);
             return Err(RoundError::Stopped);
         }
         // Compaction creates offset gaps, and recovery treats a gap above the recovery point as
         // data loss. So checkpoint the recovery point first (L-20).
-        self.log.persist_recovery_point()?;
-        CleanedSegment::discard_all(self.folder.insert(self.log.use_folder()?))?;
-        self.file_generation = self.log.file_generation();
-        let segments = self.log.sealed_below(self.plan.end)?;
+        self.log.local.dir().write_recovery_checkpoint()?;
+        CleanedSegment::discard_all(self.folder.insert(self.log.local.use_folder()?))?;
+        self.file_generation = self.log.local.files.generation();
+        let segments = self.log.compaction().sealed_below(self.plan.end)?;
         let Some(first) = segments.first().map(|s| s.id.base_offset) else {
             return Err(RoundError::Changed);
         };
-        let aborted = self.log.aborted_transactions(first, self.plan.end)?;
+        let aborted = self
+            .log
+            .aborts()
+            .aborted_transactions(first, self.plan.end)?;
         let (map, end) = self.build_map(&segments, &aborted)?;
         self.report.map_utilization = map.utilization();
         let pass = Pass {
             map: &map,
             transactions: CleanedTransactions::new(aborted),
             producers,
-            epochs: self.log.leader_epochs(),
+            epochs: self.log.epochs().history(),
             has_oversized: false,
             removed_end: 0,
         };
         self.clean(&segments, end, pass)?;
         self.folder = None;
-        self.log.set_cleaned_to(end)?;
+        self.log.compaction().set_cleaned_to(end)?;
         Ok(self.report)
     }
 
@@ -258,7 +263,7 @@ impl<'r> Round<'r> {
     /// Replaces the group's old segments with its cleaned segment.
     fn close(&mut self, group: Group, pass: &Pass<'_>) -> Result<(), RoundError> {
         let base = group.base();
-        let tombstones = self.log.tombstones();
+        let tombstones = self.log.compaction().tombstones();
         if let Err(error) = tombstones.raise(&self.log.folder(), pass.removed_end) {
             // If this fails, the next round or startup removes the files.
             let _ = self.discard(base);
@@ -272,7 +277,7 @@ impl<'r> Round<'r> {
             let _ = self.discard(base);
         })?;
         let size = segment.size;
-        match self.log.replace_segments(&group.old, segment) {
+        match replace_segments(&self.log.local, &group.old, segment) {
             Ok(true) => {
                 self.report.written_bytes += size;
                 self.report.replaced_bytes += group.old_bytes;
@@ -283,7 +288,7 @@ impl<'r> Round<'r> {
                 Err(RoundError::Changed)
             }
             Err(error) => {
-                self.log.fail_dir(error);
+                self.log.local.fail_dir(error);
                 Err(RoundError::Stopped)
             }
         }
@@ -343,7 +348,7 @@ impl<'r> Round<'r> {
             is_last_of_producer: pass.is_last_of_producer(&header),
             is_last_of_round: header.last_offset() == pass.map.latest(),
             follows_oversized: pass.has_oversized,
-            is_awaited: header.last_offset() >= self.log.tombstones().kept_from(),
+            is_awaited: header.last_offset() >= self.log.compaction().tombstones().kept_from(),
         };
         let decision = decide_batch(&header, facts, self.now_ms);
         let compacted = if decision.drops_all {
@@ -387,7 +392,7 @@ impl<'r> Round<'r> {
     }
 
     fn source(&self, segment: &SealedView) -> Result<SegmentSource, RoundError> {
-        let is_gone = || !self.log.lock_state().segments.has(&[segment.id]);
+        let is_gone = || !self.log.local.lock_state().segments.has(&[segment.id]);
         match SegmentSource::open(self.log, segment, self.buffer_bytes) {
             // Retention already deleted the segment.
             Err(e) if e.is_not_found() && is_gone() => Err(RoundError::Changed),
@@ -401,7 +406,7 @@ impl<'r> Round<'r> {
         };
         self.report.read_bytes += read as u64;
         if read > 0 {
-            if self.log.must_release_folder() {
+            if self.log.compaction().must_release_folder() {
                 return Err(RoundError::Changed);
             }
             self.throttle_io(read)?;
@@ -417,9 +422,9 @@ impl<'r> Round<'r> {
         if let Some(until) = self.throttle.charge(bytes) {
             self.folder = None;
             self.throttle.wait_until(until);
-            self.folder = Some(self.log.use_folder()?);
+            self.folder = Some(self.log.local.use_folder()?);
             // A truncation replaced the files.
-            if self.log.file_generation() != self.file_generation {
+            if self.log.local.files.generation() != self.file_generation {
                 return Err(RoundError::Changed);
             }
         }
@@ -514,9 +519,11 @@ mod tests {
         for end in 1..=2 {
             let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
             batch.append(1, Some(b"k"), Some(b"v"), &[]).unwrap();
-            log.append_as_leader(batch.build().unwrap(), 0, 0).unwrap();
-            log.roll(0).unwrap();
-            while log.lock_state().writer_base < end {
+            log.appender()
+                .append_as_leader(batch.build().unwrap(), 0, 0)
+                .unwrap();
+            log.appender().roll(0).unwrap();
+            while log.local.lock_state().writer_base < end {
                 std::thread::yield_now();
             }
         }
@@ -528,10 +535,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(&folder);
         let log = compacted(&dir);
-        log.append_as_leader(BatchSpec::default().build(), 0, 0)
+        log.appender()
+            .append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
-        log.roll(0).unwrap();
-        while log.lock_state().writer_base == 0 {
+        log.appender().roll(0).unwrap();
+        while log.local.lock_state().writer_base == 0 {
             std::thread::yield_now();
         }
         // Nothing is dirty, so the round is first throttled while it rewrites a segment.
@@ -544,7 +552,8 @@ mod tests {
         };
         let throttle = Throttle::new(1.0, Clock::system());
         let options = CleanerOptions::default();
-        let cleaned = SegmentFile::Log.path_with_suffix(&log.folder(), 0, crate::log::CLEANED);
+        let cleaned =
+            SegmentFile::Log.path_with_suffix(&log.folder(), 0, crate::swap_steps::CLEANED);
         std::thread::scope(|scope| {
             let round = Round::new(&log, plan, 0, &options, &throttle);
             let round = scope.spawn(|| round.run());
@@ -552,7 +561,7 @@ mod tests {
                 std::thread::yield_now();
             }
             assert!(cleaned.try_exists().unwrap());
-            log.delete().unwrap();
+            log.lifecycle().delete().unwrap();
             compacted(&dir);
             assert!(!cleaned.try_exists().unwrap());
             std::fs::write(&cleaned, b"of the new one").unwrap();
@@ -569,7 +578,8 @@ mod tests {
         let dir = open(&folder);
         let log = compacted(&dir);
         write_a_key_twice(&log);
-        log.append_as_leader(BatchSpec::default().build(), 0, 0)
+        log.appender()
+            .append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
         log.set_high_watermark(2);
         let cleaner = LogCleaner::new(CleanerOptions {
@@ -582,7 +592,7 @@ mod tests {
             while cleaner.throttle.charge(0).is_none() {
                 std::thread::yield_now();
             }
-            assert_eq!(log.truncate_to(2).unwrap(), 2);
+            assert_eq!(log.truncator().truncate_to(2).unwrap(), 2);
             cleaner.throttle.change(f64::MAX);
             assert_eq!(cleaning.join().unwrap(), Cleaning::Interrupted);
         });
@@ -610,7 +620,7 @@ mod tests {
             while cleaner.throttle.charge(0).is_none() {
                 std::thread::yield_now();
             }
-            log.delete().unwrap();
+            log.lifecycle().delete().unwrap();
             assert_eq!(cleaning.join().unwrap(), Cleaning::Interrupted);
         });
         assert!(cleaner.inner.lock().failures.is_empty());

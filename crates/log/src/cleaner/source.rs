@@ -37,7 +37,7 @@ impl SegmentSource {
         buffer_bytes: usize,
     ) -> Result<Self, LogError> {
         Ok(Self {
-            file: log.open_segment_file(view.id, SegmentFile::Log)?,
+            file: log.local.open_segment_file(view.id, SegmentFile::Log)?,
             path: SegmentFile::Log.path(&log.folder(), view.id.base_offset),
             size: view.size,
             position: 0,

@@ -8,8 +8,8 @@ use strandline_types::{Offset, TopicPartition};
 
 use super::{DirShared, UnloadedOffsets};
 use crate::checkpoint::{self, LastWritten, OffsetMap, Written};
+use crate::dir_log::{CheckpointOffsets, DirLog};
 use crate::error::LogError;
-use crate::log::Log;
 use crate::sys;
 
 /// With this many logs, a checkpoint still fits into a block or two.
@@ -19,23 +19,30 @@ const EARLY_INTERVAL: Duration = Duration::from_secs(1);
 /// A checkpoint file and the functions that supply its offsets.
 struct Checkpoint {
     name: &'static str,
-    of_log: fn(&Log) -> Option<Offset>,
+    of_log: fn(CheckpointOffsets) -> Option<Offset>,
     of_unloaded: fn(&UnloadedOffsets) -> &OffsetMap,
+}
+
+impl Checkpoint {
+    /// Returns the log's number, and its offset in this checkpoint.
+    fn entry(&self, log: &dyn DirLog) -> (u64, Option<Offset>) {
+        (log.number(), (self.of_log)(log.checkpoint_offsets()))
+    }
 }
 
 const LOG_START: Checkpoint = Checkpoint {
     name: checkpoint::LOG_START,
-    of_log: |log| log.checkpoint_offsets().2,
+    of_log: |offsets| offsets.log_start,
     of_unloaded: |unloaded| &unloaded.log_start,
 };
 const CLEANED_TO: Checkpoint = Checkpoint {
     name: checkpoint::CLEANED_TO,
-    of_log: |log| log.lock_state().cleaning.cleaned_to,
+    of_log: |offsets| offsets.cleaned_to,
     of_unloaded: |unloaded| &unloaded.cleaned_to,
 };
 const RECOVERY_POINT: Checkpoint = Checkpoint {
     name: checkpoint::RECOVERY_POINT,
-    of_log: |log| Some(log.checkpoint_offsets().0),
+    of_log: |offsets| Some(offsets.recovery_point),
     of_unloaded: |unloaded| &unloaded.recovery,
 };
 /// All checkpoints, in write order.
@@ -44,7 +51,7 @@ const CHECKPOINTS: [Checkpoint; 4] = [
     LOG_START,
     Checkpoint {
         name: checkpoint::HIGH_WATERMARK,
-        of_log: |log| Some(log.checkpoint_offsets().1),
+        of_log: |offsets| Some(offsets.high_watermark),
         of_unloaded: |unloaded| &unloaded.high_watermark,
     },
     CLEANED_TO,
@@ -114,10 +121,15 @@ impl DirShared {
         self.write_one(&RECOVERY_POINT)
     }
 
-    /// Writes the log starts, unless the checkpoint already has that of `log`.
-    pub(crate) fn write_log_start_checkpoint(&self, log: &Log) -> Result<(), LogError> {
+    /// Writes the log starts, unless the checkpoint already has that of the log with this number.
+    /// `log_start` returns the log's entry, and runs under the checkpoint lock.
+    pub(crate) fn write_log_start_checkpoint(
+        &self,
+        log_number: u64,
+        log_start: impl FnOnce() -> Option<Offset>,
+    ) -> Result<(), LogError> {
         self.with_logs(|logs, written| {
-            let own = (log.number(), (LOG_START.of_log)(log));
+            let own = (log_number, log_start());
             let last = written.get(LOG_START.name);
             if last.is_some_and(|it| it.of_logs.contains(&own)) {
                 return Ok(());
@@ -139,14 +151,14 @@ impl DirShared {
         has_time
     }
 
-    /// Returns `false` if the checkpoint on disk is known to have no start offset for `log`.
-    pub(crate) fn may_list_log_start(&self, log: &Log) -> bool {
+    /// Returns `false` if the checkpoint on disk is known to have no start offset for this log.
+    pub(crate) fn may_list_log_start(&self, log_number: u64, partition: &TopicPartition) -> bool {
         let is_listed =
-            |(number, at): &(u64, Option<Offset>)| *number == log.number() && at.is_some();
+            |(number, at): &(u64, Option<Offset>)| *number == log_number && at.is_some();
         let written = self.checkpoints.lock();
         let last = written.get(LOG_START.name);
         // A log that has just moved here is still among the unloaded ones.
-        let has_moved = |(id, _): &(TopicPartition, Offset)| id == log.partition();
+        let has_moved = |(id, _): &(TopicPartition, Offset)| id == partition;
         last.is_none_or(|last| {
             last.of_logs.iter().any(is_listed) || last.unloaded.iter().any(has_moved)
         })
@@ -163,7 +175,7 @@ impl DirShared {
     /// references to logs.
     fn with_logs(
         &self,
-        body: impl FnOnce(&mut Vec<Arc<Log>>, &mut LastWritten) -> Result<(), LogError>,
+        body: impl FnOnce(&mut Vec<Arc<dyn DirLog>>, &mut LastWritten) -> Result<(), LogError>,
     ) -> Result<(), LogError> {
         // The list must be dropped after the lock is released. Dropping the last reference to a log
         // may drop the directory, which takes the same lock.
@@ -177,10 +189,10 @@ impl DirShared {
     fn write_checkpoint(
         &self,
         checkpoint: &Checkpoint,
-        logs: &[Arc<Log>],
+        logs: &[Arc<dyn DirLog>],
         written: &mut LastWritten,
     ) -> Result<(), LogError> {
-        let of_logs = logs.iter().map(|l| (l.number(), (checkpoint.of_log)(l)));
+        let of_logs = logs.iter().map(|log| checkpoint.entry(&**log));
         let found = Written {
             of_logs: of_logs.collect(),
             unloaded: entries((checkpoint.of_unloaded)(&self.unloaded.lock())).collect(),
@@ -211,10 +223,10 @@ impl DirShared {
 
     /// Asserts that no change missed its `note_change` call.
     #[cfg(debug_assertions)]
-    fn check_unchanged(&self, logs: &mut Vec<Arc<Log>>, written: &LastWritten) {
+    fn check_unchanged(&self, logs: &mut Vec<Arc<dyn DirLog>>, written: &LastWritten) {
         logs.extend(self.all_logs());
         for checkpoint in &CHECKPOINTS {
-            let of_logs = logs.iter().map(|l| (l.number(), (checkpoint.of_log)(l)));
+            let of_logs = logs.iter().map(|log| checkpoint.entry(&**log));
             let is_current = written
                 .get(checkpoint.name)
                 .is_some_and(|w| of_logs.eq(w.of_logs.iter().copied()));

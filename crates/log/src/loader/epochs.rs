@@ -4,7 +4,7 @@ use std::path::Path;
 
 use strandline_types::Offset;
 
-use crate::flaw::has_epoch_of;
+use crate::corruption::has_epoch_of;
 use crate::leader_epochs::LeaderEpochs;
 use crate::replay::{self, Extent};
 

@@ -6,22 +6,22 @@ use std::path::Path;
 
 use strandline_types::{NO_TIMESTAMP, Offset};
 
-use super::{removal, tidy};
+use super::{listing, removal};
 use crate::config::LogConfig;
+use crate::corruption;
 use crate::error::LogError;
-use crate::flaw;
 use crate::index::{self, Index, IndexEntry};
-use crate::log::jitter;
+use crate::last_run;
 use crate::offset_index::{self, OffsetEntry};
 use crate::producer_state::ProducerState;
 use crate::replay::{self, Extent};
+use crate::roll::jitter;
 use crate::scan::{BatchWalk, FileBatch, WalkError};
 use crate::segment::{Segment, SegmentFile, timestamp_of_records};
 use crate::stop_summary::SegmentSummary;
 use crate::sys;
 use crate::time_index::{self, TimeEntry};
 use crate::transaction_index::{self, AbortSum, AbortedTransaction};
-use crate::vouching;
 
 const CHECK_WINDOW: usize = 4096;
 const RECOVER_WINDOW: usize = 1024 * 1024;
@@ -57,8 +57,8 @@ fn read_entries<E: IndexEntry>(
 /// Creates an empty segment with the creation and modification times of its file.
 fn empty_segment(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
     let path = SegmentFile::Log.path(folder, base);
-    let modified_ms = tidy::modified_ms(&path);
-    let created_ms = tidy::created_ms(&path).unwrap_or(modified_ms);
+    let modified_ms = listing::modified_ms(&path);
+    let created_ms = listing::created_ms(&path).unwrap_or(modified_ms);
     let first_append_ms = created_ms.min(modified_ms);
     let mut segment = Segment::new(base, first_append_ms, jitter(config.segment_jitter_ms));
     segment.modified_ms = modified_ms;
@@ -304,7 +304,7 @@ impl Recovery<'_> {
             if let Some(dir) = self.folder.parent().filter(|_| !is_torn) {
                 // The truncation may drop acknowledged records, so mark the directory as
                 // incomplete. Other replicas or the bucket may still have the records.
-                vouching::revoke(dir)?;
+                last_run::revoke(dir)?;
             }
             // Remove later segments before truncating this one. In the opposite order, a crash
             // between the two steps would leave an offset gap.
@@ -339,7 +339,7 @@ impl Recovery<'_> {
         self.later.is_empty()
             && walk.is_at_partial_batch()
             && matches!(walk.skip_damage(), Ok(false))
-            && flaw::read_as_one_batch(file, position..end).is_none()
+            && corruption::read_as_one_batch(file, position..end).is_none()
     }
 }
 

@@ -7,17 +7,17 @@ use std::path::Path;
 
 use strandline_types::Offset;
 
-use super::tidy;
+use super::listing;
 use crate::error::LogError;
-use crate::log::{CLEANED, CLEANED_KINDS, DELETED, SWAP, rename_file};
 use crate::scan::BatchWalk;
 use crate::segment::SegmentFile;
+use crate::swap_steps::{CLEANED, CLEANED_KINDS, DELETED, SWAP, rename_file};
 use crate::sys;
 
 /// Removes `.deleted` and `.cleaned` files. Completes the swap of `.swap` files, or removes them if
 /// their cleaning was unfinished.
 pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
-    let names = tidy::names(folder)?;
+    let names = listing::names(folder)?;
     let base_of = |name: &str| {
         name.get(..20)
             .and_then(|digits| digits.parse::<Offset>().ok())
@@ -78,7 +78,7 @@ fn remove_covered(folder: &Path, base: Offset, file: &std::fs::File) -> Result<(
     while let Ok(Some(batch)) = walk.next() {
         end = end.max(batch.header.next_offset());
     }
-    for name in tidy::names(folder)? {
+    for name in listing::names(folder)? {
         if let Some((other, kind)) = SegmentFile::parse(&name)
             && (base..end).contains(&other)
             // The producer snapshot at `base` is still valid.

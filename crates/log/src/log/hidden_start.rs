@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use strandline_types::Offset;
 
 /// The start of the stored records, if it is below the log start offset. Changes need the log's lock.
+#[derive(Debug)]
 pub(super) struct HiddenStart(AtomicI64);
 
 const NONE: Offset = -1;

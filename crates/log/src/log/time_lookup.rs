@@ -1,19 +1,27 @@
-//! Exact lookup of records by timestamp (O-5, O-9).
+//! Exact lookups of records by timestamp (O-5, O-9), and of the timestamp for a consumer's lag.
+
+use std::sync::Arc;
 
 use strandline_records::{
-    Batch, BatchHeader, MAX_LOOKUP_BYTES, RecordPosition, first_record_at_or_after,
-    max_timestamp_record,
+    BATCH_HEAD_BYTES, Batch, BatchHeader, MAX_LOOKUP_BYTES, RecordPosition,
+    first_record_at_or_after, max_timestamp_record,
 };
 use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
 
-use super::Log;
 use crate::error::LogError;
+use crate::fetch::{FetchPart, FileSlice};
 use crate::index::{Found, search_file};
+use crate::local_log::LocalLog;
+use crate::log::abort_indexes::AbortIndexes;
+use crate::log::reader::LogReader;
 use crate::segment::{SegmentFile, SegmentId, timestamp_of_records};
 use crate::time_index::TimeEntry;
 
 /// Bytes read per scan step. Usually enough for an index interval and the batch that ends it.
 const STEP_BYTES: usize = 64 * 1024;
+
+/// Limits the work for a long run of markers and aborted batches.
+const MAX_SKIPPED_BATCHES: usize = 64;
 
 /// A record found by its time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +42,23 @@ struct Candidate {
     hint: Found<TimeEntry>,
 }
 
-impl Log {
+/// Finds the local records of a log by their timestamps.
+#[derive(Debug)]
+pub struct TimeLookup {
+    local: Arc<LocalLog>,
+    reader: LogReader,
+    aborts: Arc<AbortIndexes>,
+}
+
+impl TimeLookup {
+    pub(crate) fn new(local: Arc<LocalLog>, reader: LogReader, aborts: Arc<AbortIndexes>) -> Self {
+        Self {
+            local,
+            reader,
+            aborts,
+        }
+    }
+
     /// Returns the first local record at or after `timestamp` (ms) and below offset `upper` (O-2,
     /// O-5). May block, because it reads and decompresses batches.
     pub fn offset_for_timestamp(
@@ -42,7 +66,7 @@ impl Log {
         timestamp: i64,
         upper: Offset,
     ) -> Result<Option<TimestampedOffset>, LogError> {
-        let mut from = self.local_log_start_offset();
+        let mut from = self.local.offsets.local_log_start();
         while let Some(candidate) = self.candidate(timestamp, from)? {
             match self.scan(&candidate, timestamp, from, upper) {
                 Ok(Some(found)) => return Ok((found.offset < upper).then_some(found)),
@@ -63,10 +87,43 @@ impl Log {
         Ok(None)
     }
 
+    /// Returns the first local record with the maximum timestamp (O-9); `None` when no record has
+    /// one.
+    pub fn max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
+        loop {
+            let swaps = self.local.lock_state().cleaning.swaps;
+            let found = self.find_max_timestamp_record();
+            // Retry if the cleaner replaced segments during the search.
+            if self.local.lock_state().cleaning.swaps == swaps {
+                return found;
+            }
+        }
+    }
+
+    /// Returns the maximum timestamp of the first batch in `from..upper` that has records for a
+    /// consumer. Reads only batch headers and indexes, and may block.
+    ///
+    /// Skips markers and aborted batches. A consumer that has read everything often commits an
+    /// offset before them.
+    pub fn first_unread_timestamp(
+        &self,
+        mut from: Offset,
+        upper: Offset,
+    ) -> Result<Option<i64>, LogError> {
+        let mut skipped = 0;
+        while let Some(header) = self.header_at(from, upper)? {
+            if skipped == MAX_SKIPPED_BATCHES || self.is_for_consumers(&header)? {
+                return Ok(Some(header.max_timestamp));
+            }
+            (from, skipped) = (header.last_offset() + 1, skipped + 1);
+        }
+        Ok(None)
+    }
+
     fn candidate(&self, timestamp: i64, from: Offset) -> Result<Option<Candidate>, LogError> {
-        let state = self.state.lock();
-        self.check_open(&state)?;
-        let mut segments = state.segments.with_ends(self.log_end_offset());
+        let state = self.local.lock_state();
+        self.local.check_open(&state)?;
+        let mut segments = state.segments.with_ends(self.local.offsets.log_end());
         let found = segments.find(|(s, end)| *end > from && s.max_timestamp >= timestamp);
         Ok(found.map(|(segment, end)| Candidate {
             id: segment.id(),
@@ -86,7 +143,7 @@ impl Log {
     ) -> Result<Option<TimestampedOffset>, LogError> {
         let mut at = self.scan_start(candidate, timestamp)?.max(from);
         while at < candidate.end {
-            let read = self.read(at, STEP_BYTES, candidate.end, true)?;
+            let read = self.reader.read(at, STEP_BYTES, candidate.end, true)?;
             for batch in read.batches()? {
                 if batch.header().max_timestamp >= timestamp
                     && let Some(found) = first_at_or_after(&batch, timestamp, from)
@@ -111,14 +168,18 @@ impl Log {
             Found::Entry(entry) => Some(entry),
             Found::Nowhere => None,
             Found::InFile(count) => {
-                let file = match self.open_segment_file(candidate.id, SegmentFile::TimeIndex) {
+                let file = match self
+                    .local
+                    .open_segment_file(candidate.id, SegmentFile::TimeIndex)
+                {
                     // The segment was deleted or replaced. The following read handles that.
                     Err(e) if e.is_not_found() => return Ok(candidate.base),
                     other => other?,
                 };
                 search_file(&file, count, |e: &TimeEntry| e.timestamp <= timestamp).map_err(
                     |e| {
-                        let path = SegmentFile::TimeIndex.path(&self.folder(), candidate.base);
+                        let path =
+                            SegmentFile::TimeIndex.path(&self.local.folder(), candidate.base);
                         LogError::io("read", path, e)
                     },
                 )?
@@ -131,34 +192,21 @@ impl Log {
         let offset = candidate
             .base
             .saturating_add(i64::from(entry.relative_offset));
-        let read = self.read(offset, 1, Offset::MAX, true).ok();
+        let read = self.reader.read(offset, 1, Offset::MAX, true).ok();
         let header = read.and_then(|it| it.parts.first()?.first_header());
         let is_right = header
             .is_some_and(|it| (it.last_offset(), it.max_timestamp) == (offset, entry.timestamp));
         Ok(if is_right { offset } else { candidate.base })
     }
 
-    /// Returns the first local record with the maximum timestamp (O-9); `None` when no record has
-    /// one.
-    pub fn max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
-        loop {
-            let swaps = self.state.lock().cleaning.swaps;
-            let found = self.find_max_timestamp_record();
-            // Retry if the cleaner replaced segments during the search.
-            if self.state.lock().cleaning.swaps == swaps {
-                return found;
-            }
-        }
-    }
-
     fn find_max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
-        let start = self.local_log_start_offset();
+        let start = self.local.offsets.local_log_start();
         let mut best: Option<MaxTimestamp> = None;
         let mut first = None;
         {
-            let state = self.state.lock();
-            self.check_open(&state)?;
-            for (segment, end) in state.segments.with_ends(self.log_end_offset()) {
+            let state = self.local.lock_state();
+            self.local.check_open(&state)?;
+            for (segment, end) in state.segments.with_ends(self.local.offsets.log_end()) {
                 let greatest = MaxTimestamp {
                     timestamp: segment.max_timestamp,
                     offset: segment.offset_of_max_timestamp,
@@ -185,7 +233,7 @@ impl Log {
     }
 
     fn batch_at(&self, offset: Offset) -> Result<Option<Batch>, LogError> {
-        let read = self.read(offset, 1, Offset::MAX, true)?;
+        let read = self.reader.read(offset, 1, Offset::MAX, true)?;
         Ok(read.batches()?.into_iter().next())
     }
 
@@ -213,7 +261,7 @@ impl Log {
         };
         let mut at = start;
         while at < end {
-            let read = self.read(at, STEP_BYTES, end, true)?;
+            let read = self.reader.read(at, STEP_BYTES, end, true)?;
             for batch in read.batches()? {
                 let header = batch.header();
                 let timestamp = if header.base_offset < start {
@@ -232,6 +280,40 @@ impl Log {
             at = read.end_offset;
         }
         Ok(best)
+    }
+
+    fn header_at(&self, offset: Offset, upper: Offset) -> Result<Option<BatchHeader>, LogError> {
+        let bytes = match self
+            .reader
+            .read(offset, 1, upper, true)?
+            .parts
+            .into_iter()
+            .next()
+        {
+            None => return Ok(None),
+            Some(FetchPart::Batch(batch)) => return Ok(Some(batch.header())),
+            Some(FetchPart::Bytes(bytes)) => bytes,
+            Some(FetchPart::File(slice)) => {
+                let len = BATCH_HEAD_BYTES.min(slice.len);
+                let read = FileSlice { len, ..slice }.read();
+                read.map_err(|e| LogError::io("read", "segment", e))?
+            }
+        };
+        let header = BatchHeader::parse(&bytes);
+        let header = header.map_err(|e| LogError::corrupt("segment", e.to_string()))?;
+        Ok(Some(header))
+    }
+
+    fn is_for_consumers(&self, header: &BatchHeader) -> Result<bool, LogError> {
+        let at = header.base_offset;
+        if header.attributes.is_control() || header.record_count == 0 {
+            return Ok(false);
+        }
+        if !header.attributes.is_transactional() || !self.aborts.may_have_aborted_from(at) {
+            return Ok(true);
+        }
+        let aborted = self.aborts.aborted_transactions(at, at + 1)?;
+        Ok(aborted.iter().all(|a| a.producer_id != header.producer_id))
     }
 }
 

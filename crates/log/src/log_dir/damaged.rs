@@ -1,4 +1,4 @@
-//! Handles a log that has failed to load: finds its flaws, loads it again, or sets it aside. Rules: H-14.
+//! Handles a log that has failed to load: finds its corrupt ranges, loads it again, or sets it aside. Rules: H-14.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,22 +7,22 @@ use strandline_types::{Offset, TopicId, TopicPartition};
 
 use super::LogDir;
 use crate::config::LogConfig;
+use crate::corruption::{BatchRange, CorruptRange, Damage};
 use crate::error::LogError;
-use crate::flaw::{Damage, Flaw, Stretch};
+use crate::folder_names::marked_name;
 use crate::leader_epochs::LeaderEpochs;
-use crate::log::marked_name;
 use crate::log_dir::load::Checkpoints;
 use crate::segment::SegmentFile;
 use crate::{loader, sys};
 
 impl LogDir {
-    /// Reads all files of an unloaded log, and returns their flaws in order. With `is_dense`, offsets
-    /// that are missing at the end of a segment are a flaw too. Blocks.
-    pub fn flaws_of_unloaded(
+    /// Reads all files of an unloaded log, and returns their corrupt ranges in order. With `is_dense`, offsets
+    /// that are missing at the end of a segment are a corrupt range too. Blocks.
+    pub fn corruption_of_unloaded(
         &self,
         partition: &TopicPartition,
         is_dense: bool,
-    ) -> Result<Vec<Flaw>, LogError> {
+    ) -> Result<Vec<CorruptRange>, LogError> {
         let folder = self.path().join(partition.to_string());
         let epochs = LeaderEpochs::read(&folder)?.unwrap_or_default();
         let bases = loader::segment_bases(&folder)?;
@@ -34,17 +34,17 @@ impl LogDir {
             let fail = |e| LogError::io("read", &*path, e);
             let file = Arc::new(sys::open(&path, false).map_err(fail)?);
             let size = file.metadata().map_err(fail)?.len();
-            let stretch = Stretch {
+            let batches = BatchRange {
                 file: &file,
                 bytes: 0..size,
                 offsets: *base..*end,
                 epochs: &epochs,
             };
-            let mut found = stretch.clone().all_damage().map_err(fail)?;
+            let mut found = batches.clone().all_damage().map_err(fail)?;
             if found.is_empty() && is_dense && *end < Offset::MAX {
-                found.extend(missing_end(&stretch));
+                found.extend(missing_end(&batches));
             }
-            all.extend(found.into_iter().map(|damage| Flaw {
+            all.extend(found.into_iter().map(|damage| CorruptRange {
                 may_resize: damage.bytes.end == size,
                 damage,
                 path: path.clone(),
@@ -66,8 +66,9 @@ impl LogDir {
         let checkpoints = Checkpoints::of(&self.shared.unloaded.lock(), partition, false);
         let folder = self.path().join(partition.to_string());
         let log = self.load_one(partition, &folder, &checkpoints, config_of)?;
-        let entry = log.map(|log| (partition.clone(), log));
-        self.shared.logs.write().extend(entry);
+        if let Some(log) = log {
+            self.shared.logs.write().insert(partition.clone(), log);
+        }
         self.forget_unloaded(partition)
     }
 
@@ -88,12 +89,12 @@ impl LogDir {
 }
 
 /// Returns the offsets after the last batch of an intact file.
-fn missing_end(stretch: &Stretch<'_>) -> Option<Damage> {
-    let size = stretch.bytes.end;
-    let to = stretch.offsets.end;
-    let mut walk = crate::scan::BatchWalk::new(stretch.file, 0, size, 64 << 10);
+fn missing_end(batches: &BatchRange<'_>) -> Option<Damage> {
+    let size = batches.bytes.end;
+    let to = batches.offsets.end;
+    let mut walk = crate::scan::BatchWalk::new(batches.file, 0, size, 64 << 10);
     let last = std::iter::from_fn(|| walk.next().ok()?).last();
-    let from = last.map_or(stretch.offsets.start, |it| it.header.next_offset());
+    let from = last.map_or(batches.offsets.start, |it| it.header.next_offset());
     (from < to).then(|| Damage {
         from,
         to,

@@ -24,7 +24,7 @@ pub(super) const KEPT: &str = "-kept";
 /// The folder in a damaged kept log that has its segments from before their truncation.
 const ORIGINALS: &str = "originals";
 
-/// The folder of a log that [`Log::keep`] has renamed.
+/// The folder of a log that [`KeptLog::keep`] has renamed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptLog {
     /// The deleted topic.
@@ -52,11 +52,35 @@ pub struct OpenKeptLog {
 
 impl Drop for OpenKeptLog {
     fn drop(&mut self) {
-        self.log.evict_files(|_| true);
+        self.log.local.files.evict(|_| true);
     }
 }
 
 impl KeptLog {
+    /// Like [`LogLifecycle::delete`](crate::LogLifecycle::delete), but the records stay available through [`LogDir::open_kept`].
+    pub fn keep(log: &Log, was_intact: bool) -> Result<Self, LogError> {
+        log.local.wait_until_written()?;
+        // On a full disk, the records that remain in the queue were never acknowledged.
+        let index = log.partition().partition;
+        let end = log.written_end_offset();
+        let log_start = log.start().is_known().then(|| log.start().stored_offset());
+        let recovery_point = log.recovery_point();
+        let flag = u8::from(was_intact);
+        let start = log_start.map(|it| it.to_string()).unwrap_or_default();
+        let (folder, _) = log.lifecycle().stop_and_rename(&format!(
+            "{index}.{start}.{recovery_point}.{end}.{flag}{KEPT}"
+        ))?;
+        Ok(Self {
+            topic_id: log.topic_id(),
+            index,
+            end,
+            was_intact,
+            log_start,
+            recovery_point,
+            folder,
+        })
+    }
+
     fn parse(folder: &Path) -> Option<Self> {
         let name = folder.file_name()?.to_str()?.strip_suffix(KEPT)?;
         let mut numbers = name.rsplit_once('-')?.1.split('.');
@@ -68,34 +92,6 @@ impl KeptLog {
             was_intact: numbers.next()? == "1",
             topic_id: partition_metadata::read(folder).ok()??,
             folder: folder.to_owned(),
-        })
-    }
-}
-
-impl Log {
-    /// Like [`Log::delete`], but the records stay available through [`LogDir::open_kept`].
-    pub fn keep(&self, was_intact: bool) -> Result<KeptLog, LogError> {
-        self.wait_until_written()?;
-        // On a full disk, the records that remain in the queue were never acknowledged.
-        let index = self.partition().partition;
-        let end = self.written_end_offset();
-        let log_start = self
-            .is_log_start_known()
-            .then(|| self.stored_start_offset());
-        let recovery_point = self.recovery_point();
-        let flag = u8::from(was_intact);
-        let start = log_start.map(|it| it.to_string()).unwrap_or_default();
-        let (folder, _) = self.stop_and_rename(&format!(
-            "{index}.{start}.{recovery_point}.{end}.{flag}{KEPT}"
-        ))?;
-        Ok(KeptLog {
-            topic_id: self.topic_id(),
-            index,
-            end,
-            was_intact,
-            log_start,
-            recovery_point,
-            folder,
         })
     }
 }

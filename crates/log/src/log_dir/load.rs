@@ -14,14 +14,15 @@ use crate::checkpoint::{self, OffsetMap};
 use crate::config::LogConfig;
 use crate::dir::UnloadedOffsets;
 use crate::error::LogError;
+use crate::folder_names::marked_name;
 use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
-use crate::log::{Log, marked_name};
+use crate::log::Log;
 use crate::log_dir::folders::{may_be_partition, parse_folder_name};
 use crate::log_dir::kept::KEPT;
 use crate::partition_metadata;
 use crate::stop_summary::StopSummary;
-use crate::{sys, vouching};
+use crate::{last_run, sys};
 
 /// A partition that failed to load. Its directory is left in place.
 #[derive(Debug)]
@@ -98,7 +99,7 @@ impl LogDir {
         loaded.logs.sort_by(|a, b| a.partition().cmp(b.partition()));
         let mut logs = self.shared.logs.write();
         for log in &loaded.logs {
-            logs.insert(log.partition().clone(), Arc::clone(log));
+            logs.insert(log.partition().clone(), log.clone());
         }
         drop(logs);
         let mut unloaded = self.shared.unloaded.lock();
@@ -233,14 +234,14 @@ impl LogDir {
                 %partition, log_end = parts.offsets.log_end, recovery_point,
                 "the log ends below its recovery point: it may lack records"
             );
-            vouching::revoke(self.path())?;
+            last_run::revoke(self.path())?;
         }
         let log = Log::assemble(parts, &self.shared);
-        if known_recovery_point.is_none() && log.segment_count() > 1 {
+        if known_recovery_point.is_none() && log.segments().count() > 1 {
             // The log is about to get a checkpoint entry. After the next crash, recovery would take
             // any compaction gap above that entry for lost records.
-            if let Err(error) = log.flush() {
-                vouching::revoke(self.path())?; // the kernel may have dropped the unflushed records
+            if let Err(error) = log.flusher().flush() {
+                last_run::revoke(self.path())?; // the kernel may have dropped the unflushed records
                 return Err(error);
             }
         }

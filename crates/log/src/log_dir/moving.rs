@@ -1,6 +1,6 @@
 //! Moves a log from one log directory to another: copies its files step by step, and then switches.
 //!
-//! **Crash safety**: the copy has a name that startup removes. `log/relocate.rs` describes the switch.
+//! **Crash safety**: the copy has a name that startup removes. `log_dir/relocate.rs` describes the switch.
 //! **Cancellation**: dropping a [`LogMove`] removes the copy.
 
 use std::collections::HashMap;
@@ -13,10 +13,13 @@ use strandline_types::{Offset, TopicPartition};
 
 use super::LogDir;
 use crate::error::LogError;
+use crate::folder_names::{MOVED, marked_name};
 use crate::janitor::Task;
-use crate::log::{CLEANED, DELETED, Log, MOVED, SWAP, marked_name};
+use crate::log::Log;
 use crate::log_dir::folders::parse_folder_name;
+use crate::log_dir::relocate::relocate;
 use crate::segment::{SegmentFile, SegmentId};
+use crate::swap_steps::{CLEANED, DELETED, SWAP};
 use crate::{loader, sys};
 
 const BUFFER_BYTES: u64 = 1 << 20;
@@ -71,7 +74,7 @@ impl LogMove {
         let copy = target.path().join(marked_name(partition, "delete"));
         sys::create_dir(&copy).map_err(|e| LogError::io("create", &copy, e))?;
         Ok(Self {
-            generation: log.file_generation(),
+            generation: log.local.files.generation(),
             copied: HashMap::new(),
             log,
             target,
@@ -89,7 +92,7 @@ impl LogMove {
         let log = Arc::clone(&self.log);
         let target = Arc::clone(&self.target);
         let copy = self.copy.clone();
-        log.relocate(&target.shared, &copy, || {
+        relocate(&log, &target.shared, &copy, || {
             self.copy_files(None)?;
             sys::sync_folder(&copy)
         })
@@ -100,7 +103,7 @@ impl LogMove {
         self.target.shared.check_running()?;
         self.target.shared.check_space()?;
         let is_final = max_bytes.is_none();
-        let generation = self.log.file_generation();
+        let generation = self.log.local.files.generation();
         let Some(files) = self.files(is_final)? else {
             // A swap takes a moment. It outlasts the pause only if it has failed.
             return match is_final {
@@ -150,8 +153,8 @@ impl LogMove {
     /// Lists the files to copy, sorted by name. Files that still change wait for the final step.
     /// Returns `None` while the cleaner replaces segments.
     fn files(&self, is_final: bool) -> Result<Option<Vec<(String, Part)>>, LogError> {
-        let state = self.log.lock_state();
-        match self.log.check_open(&state) {
+        let state = self.log.local.lock_state();
+        match self.log.local.check_open(&state) {
             Err(LogError::Closed) if state.is_truncating() => return Ok(None),
             checked => checked?,
         }

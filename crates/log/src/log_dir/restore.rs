@@ -13,10 +13,10 @@ use strandline_types::{Offset, TopicId, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::error::LogError;
+use crate::folder_names::marked_name;
 use crate::leader_epochs::LeaderEpochs;
 use crate::loader::{self, LoadRequest};
 use crate::log::Log;
-use crate::log::marked_name;
 use crate::log_dir::LogDir;
 use crate::partition_metadata;
 use crate::segment::SegmentFile;
@@ -109,9 +109,9 @@ impl LogDir {
         })?;
         let log = Log::assemble(parts, &self.shared);
         if !must_flush {
-            log.mark_listed(); // no broker recovers this directory before the caller has closed it
+            log.writer().mark_listed(); // no broker recovers this directory before the caller has closed it
         }
-        logs.insert(partition, Arc::clone(&log));
+        logs.insert(partition, log.clone());
         self.shared.note_change();
         Ok(log)
     }
@@ -195,8 +195,8 @@ mod tests {
             let offsets = log.offsets();
             assert_eq!((offsets.log_start, offsets.local_log_start), (40, 1000));
             assert_eq!((offsets.high_watermark, offsets.log_end), (1000, 1000));
-            assert_eq!(log.epoch_for_offset(600), Some(3));
-            assert_eq!(log.end_offset_for_epoch(0).end_offset, 500);
+            assert_eq!(log.epochs().epoch_for_offset(600), Some(3));
+            assert_eq!(log.epochs().end_offset_for(0).end_offset, 500);
         };
         let dir = open();
         // A temporary directory left by a crash is not mistaken for a log.

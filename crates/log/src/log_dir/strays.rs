@@ -9,8 +9,8 @@ use strandline_types::TopicId;
 
 use super::LogDir;
 use crate::error::LogError;
+use crate::folder_names::MAX_FILE_NAME;
 use crate::janitor::Task;
-use crate::log::MAX_FILE_NAME;
 use crate::log_dir::Strays;
 use crate::{partition_metadata, sys};
 

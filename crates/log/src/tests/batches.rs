@@ -27,42 +27,28 @@ impl Default for BatchSpec {
 
 impl BatchSpec {
     pub(crate) fn build(self) -> Batch {
-        let (id, epoch, sequence) = self.producer.unwrap_or((-1, -1, -1));
-        let header = header(
-            self.count,
-            self.timestamp,
-            (id, epoch, sequence),
-            self.transactional,
-        );
+        let (producer_id, producer_epoch, base_sequence) = self.producer.unwrap_or((-1, -1, -1));
+        let header = BatchHeader {
+            base_offset: 0,
+            batch_length: 0,
+            partition_leader_epoch: -1,
+            magic: 2,
+            crc: 0,
+            attributes: Attributes::new(
+                Compression::None,
+                TimestampType::CreateTime,
+                self.transactional,
+                false,
+            ),
+            last_offset_delta: self.count - 1,
+            base_timestamp: self.timestamp,
+            max_timestamp: self.timestamp,
+            producer_id,
+            producer_epoch,
+            base_sequence,
+            record_count: self.count,
+        };
         Batch::build(&header, vec![7; self.size].into())
-    }
-}
-
-fn header(
-    count: i32,
-    timestamp: i64,
-    (producer_id, producer_epoch, base_sequence): (i64, i16, i32),
-    is_transactional: bool,
-) -> BatchHeader {
-    BatchHeader {
-        base_offset: 0,
-        batch_length: 0,
-        partition_leader_epoch: -1,
-        magic: 2,
-        crc: 0,
-        attributes: Attributes::new(
-            Compression::None,
-            TimestampType::CreateTime,
-            is_transactional,
-            false,
-        ),
-        last_offset_delta: count - 1,
-        base_timestamp: timestamp,
-        max_timestamp: timestamp,
-        producer_id,
-        producer_epoch,
-        base_sequence,
-        record_count: count,
     }
 }
 

@@ -46,7 +46,9 @@ fn begin(config: LogConfig) -> (TempDir, Arc<LogDir>, Arc<Log>) {
 }
 
 fn append(log: &Log) -> Result<Offset, AppendError> {
-    let appended = log.append_as_leader(BatchSpec::default().build(), 0, 0)?;
+    let appended = log
+        .appender()
+        .append_as_leader(BatchSpec::default().build(), 0, 0)?;
     Ok(appended.base_offset)
 }
 
@@ -133,14 +135,17 @@ fn aborted_transaction_is_indexed_once_after_a_partial_write() {
         transactional: true,
         ..BatchSpec::default()
     };
-    log.append_as_leader(batch.build(), 0, 0).unwrap();
+    log.appender()
+        .append_as_leader(batch.build(), 0, 0)
+        .unwrap();
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 10);
     // Create the index file directly, because the simulated full disk rejects new files.
     std::fs::File::create(SegmentFile::TransactionIndex.path(&log.folder(), 0)).unwrap();
-    log.append_as_leader(marker_batch(7, 0, true, 0), 0, 0)
+    log.appender()
+        .append_as_leader(marker_batch(7, 0, true, 0), 0, 0)
         .unwrap();
-    until(|| log.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue.is_waiting_for_space);
     drop(full);
     written(&log, 2);
     let index = SegmentFile::TransactionIndex.path(&log.folder(), 0);
@@ -153,12 +158,12 @@ fn roll_waits_for_space() {
     append(&log).unwrap();
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
-    log.roll(0).unwrap();
-    until(|| log.lock_state().queue.is_waiting_for_space);
+    log.appender().roll(0).unwrap();
+    until(|| log.local.lock_state().queue.is_waiting_for_space);
     assert!(!dir.is_offline());
-    assert_eq!(log.lock_state().writer_base, 0);
+    assert_eq!(log.local.lock_state().writer_base, 0);
     drop(full);
-    until(|| log.lock_state().writer_base == 1 && log.recovery_point() == 1);
+    until(|| log.local.lock_state().writer_base == 1 && log.recovery_point() == 1);
 }
 
 #[test]
@@ -167,8 +172,8 @@ fn log_that_waits_for_space_can_be_deleted() {
     let other = create(&dir, 1, LogConfig::default());
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_waiting_for_space);
-    log.delete().unwrap();
+    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    log.lifecycle().delete().unwrap();
     drop(full);
     until(|| !dir.poll_disk_full());
     append(&other).unwrap();
@@ -185,12 +190,12 @@ fn retention_removes_written_segments_while_batches_wait_for_space() {
     append(&log).unwrap();
     written(&log, 1);
     log.set_high_watermark(1);
-    log.roll(0).unwrap();
-    until(|| log.lock_state().writer_base == 1);
+    log.appender().roll(0).unwrap();
+    until(|| log.local.lock_state().writer_base == 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_waiting_for_space);
-    let outcome = log.apply_retention(0, None).unwrap();
+    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    let outcome = log.retention().apply(0, None).unwrap();
     assert_eq!((outcome.deleted_segments, outcome.log_start_offset), (1, 1));
     drop(full);
     written(&log, 2);
@@ -207,16 +212,16 @@ fn full_disk_removes_tiered_segments_and_deleted_files_at_once() {
         append(&log).unwrap();
         written(&log, end);
         log.set_high_watermark(end);
-        log.roll(0).unwrap();
-        until(|| log.lock_state().writer_base == end);
+        log.appender().roll(0).unwrap();
+        until(|| log.local.lock_state().writer_base == end);
     }
     let retain = || {
-        let outcome = log.apply_retention_to_sealed(0, Some(0)).unwrap();
+        let outcome = log.retention().apply_to_sealed(0, Some(0)).unwrap();
         outcome.deleted_segments
     };
     assert_eq!(retain(), 0);
     let full = FullDisk::below(&folder.path().join("reserved-space"), 0);
-    log.dir().reserve.release();
+    log.local.dir().reserve.release();
     assert_eq!(retain(), 1);
     assert_eq!(log.local_log_start_offset(), 1);
     let deleted = SegmentFile::Log.path_with_suffix(&log.folder(), 0, ".deleted");
@@ -240,12 +245,15 @@ fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
         let mut end = 0;
         while end < 20
             && let Ok(offset) =
-                log.append_as_leader(BatchSpec::default().build(), end as i32 / 7, 0)
+                log.appender()
+                    .append_as_leader(BatchSpec::default().build(), end as i32 / 7, 0)
         {
             assert_eq!(offset.base_offset, end);
             end += 1;
         }
-        until(|| log.lock_state().queue.is_waiting_for_space || log.written_end_offset() == end);
+        until(|| {
+            log.local.lock_state().queue.is_waiting_for_space || log.written_end_offset() == end
+        });
         drop(full);
         written(&log, end);
         until(|| !dir.poll_disk_full());
@@ -253,12 +261,16 @@ fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
         written(&log, end + 1);
         assert!(!dir.is_offline());
         let expected = one as u64 * (end as u64 + 1);
-        assert_eq!(log.size_in_bytes(), expected);
+        assert_eq!(log.segments().size_in_bytes(), expected);
         drop((log, dir));
         let dir = open(folder.path());
         let loaded = dir.load_logs(&|_, _| Some(LogConfig::default())).unwrap();
         assert_eq!(loaded.logs[0].log_end_offset(), end + 1, "room for {room}");
-        assert_eq!(loaded.logs[0].size_in_bytes(), expected, "room for {room}");
+        assert_eq!(
+            loaded.logs[0].segments().size_in_bytes(),
+            expected,
+            "room for {room}"
+        );
     }
 }
 
@@ -272,16 +284,18 @@ fn compaction_waits_for_space() {
     for end in 1..=2 {
         let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
         batch.append(0, Some(b"key"), Some(b"value"), &[]).unwrap();
-        log.append_as_leader(batch.build().unwrap(), 0, 0).unwrap();
+        log.appender()
+            .append_as_leader(batch.build().unwrap(), 0, 0)
+            .unwrap();
         written(&log, end);
     }
     log.set_high_watermark(2);
-    log.roll(0).unwrap();
-    until(|| log.lock_state().writer_base == 2);
+    log.appender().roll(0).unwrap();
+    until(|| log.local.lock_state().writer_base == 2);
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let clean = |now_ms| cleaner.clean_dirtiest(std::slice::from_ref(&log), now_ms);
     let full = FullDisk::below(&folder.path().join("reserved-space"), 0);
-    log.dir().reserve.release();
+    log.local.dir().reserve.release();
     assert!(matches!(clean(1), Cleaning::Interrupted));
     drop(full);
     assert!(!dir.poll_disk_full());
@@ -295,7 +309,7 @@ fn shutdown_on_a_full_disk_completes_and_keeps_acknowledged_records() {
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue.is_waiting_for_space);
     assert!(dir.close().unwrap_err().is_disk_full());
     drop((log, dir));
     drop(full);
@@ -307,7 +321,7 @@ fn checkpoint_is_written_once_there_is_space() {
     let (folder, dir, log) = begin(LogConfig::default());
     append(&log).unwrap();
     written(&log, 1);
-    log.flush().unwrap();
+    log.flusher().flush().unwrap();
     let full = FullDisk::below(folder.path(), 0);
     assert!(dir.checkpoint().unwrap_err().is_disk_full());
     drop(full);
@@ -363,9 +377,9 @@ fn a_new_log_does_not_get_the_checkpointed_offsets_of_a_deleted_one() {
     append(&log).unwrap();
     written(&log, 1);
     log.set_high_watermark(1);
-    log.set_log_start_offset(1).unwrap();
+    log.start().advance_to(1).unwrap();
     dir.checkpoint().unwrap();
-    log.delete().unwrap();
+    log.lifecycle().delete().unwrap();
     drop((create(&dir, 0, LogConfig::default()), log, dir));
     assert_eq!(offsets_after_restart(folder.path()), 0);
 }

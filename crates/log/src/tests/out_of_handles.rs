@@ -10,7 +10,7 @@ use strandline_types::{BrokerId, TopicId, TopicName, TopicPartition};
 use tempfile::TempDir;
 
 use crate::checkpoint::{self, RECOVERY_POINT};
-use crate::janitor::Task;
+use crate::dir_log::Flush;
 use crate::sys::tests::handles::NoHandles;
 use crate::tests::batches::BatchSpec;
 use crate::{Log, LogConfig, LogDir, LogDirOptions, TailBudget};
@@ -44,7 +44,8 @@ fn begin(flush_messages: i64) -> (TempDir, Arc<LogDir>, Arc<Log>) {
 }
 
 fn append(log: &Log) {
-    log.append_as_leader(BatchSpec::default().build(), 0, 0)
+    log.appender()
+        .append_as_leader(BatchSpec::default().build(), 0, 0)
         .unwrap();
 }
 
@@ -54,7 +55,7 @@ fn failed_checkpoint_is_retried() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
-    log.flush().unwrap();
+    log.flusher().flush().unwrap();
     let none = NoHandles::below(folder.path());
     assert!(dir.checkpoint().unwrap_err().is_out_of_handles());
     drop(none);
@@ -70,10 +71,10 @@ fn recreated_log_does_not_inherit_stale_checkpoint_entries() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
-    log.flush().unwrap();
+    log.flusher().flush().unwrap();
     dir.checkpoint().unwrap();
     let none = NoHandles::below(folder.path());
-    log.delete().unwrap();
+    log.lifecycle().delete().unwrap();
     assert!(dir.checkpoint().is_err());
     drop(none);
     let config = LogConfig::default();
@@ -90,12 +91,12 @@ fn roll_and_its_flush_wait_for_a_handle() {
     append(&log);
     until(|| log.written_end_offset() == 1);
     let none = NoHandles::below(folder.path());
-    log.roll(0).unwrap();
+    log.appender().roll(0).unwrap();
     sleep(LONG_ENOUGH);
     assert!(!dir.is_offline());
-    assert_eq!(log.lock_state().writer_base, 0);
+    assert_eq!(log.local.lock_state().writer_base, 0);
     drop(none);
-    until(|| log.lock_state().writer_base == 1 && log.recovery_point() == 1);
+    until(|| log.local.lock_state().writer_base == 1 && log.recovery_point() == 1);
 }
 
 // L-27
@@ -105,9 +106,9 @@ fn janitor_retries_a_flush() {
     append(&log);
     until(|| log.written_end_offset() == 1);
     let none = NoHandles::below(folder.path());
-    assert!(log.flush().unwrap_err().is_out_of_handles());
-    let flush = Task::FlushDue(Arc::downgrade(&log));
-    log.dir().janitor.add(flush, 0);
+    assert!(log.flusher().flush().unwrap_err().is_out_of_handles());
+    let flush = log.flusher().task(Flush::Due);
+    log.local.dir().janitor.add(flush, 0);
     sleep(LONG_ENOUGH);
     assert!(!dir.is_offline());
     assert_eq!(log.recovery_point(), 0);

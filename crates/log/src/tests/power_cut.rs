@@ -161,7 +161,7 @@ impl Workload {
         });
         let root = self.root.path().to_path_buf();
         let last = Mutex::new(0);
-        self.logs[0].set_on_written(Box::new(move |end| {
+        self.logs[0].writer().set_on_written(Box::new(move |end| {
             let end = end.unwrap_or(0);
             let mut last = last.lock();
             *last = (*last).max(end);
@@ -189,7 +189,7 @@ impl Workload {
     fn append(&mut self, which: usize, batch: Batch) -> Offset {
         let log = Arc::clone(&self.logs[which]);
         let epoch = self.done[which].epoch(Offset::MAX);
-        let appended = log.append_as_leader(batch, epoch, 0).unwrap();
+        let appended = log.appender().append_as_leader(batch, epoch, 0).unwrap();
         if self.rng.below(2) == 0 {
             self.written(&log);
         }
@@ -241,12 +241,12 @@ impl Workload {
             10..16 => self.append_in_transaction(which),
             16..22 => self.end_transaction(which),
             22..25 => {
-                log.roll(0).unwrap();
+                log.appender().roll(0).unwrap();
             }
             25 => {
                 self.written(&log);
                 let end = log.written_end_offset();
-                log.flush().unwrap();
+                log.flusher().flush().unwrap();
                 journal::mark(self.root.path(), NAMES[which], end);
             }
             26..29 => dir_of(self).checkpoint().unwrap(),
@@ -261,7 +261,7 @@ impl Workload {
                 let next = self.done[which].epoch(Offset::MAX) + 1;
                 let epochs = &mut self.done[which].epochs;
                 epochs.insert(log.log_end_offset(), next);
-                log.begin_leadership(next).unwrap();
+                log.epochs().begin_leadership(next).unwrap();
             }
             35..38 => self.delete_records(which),
             _ => self.reopen(),
@@ -280,13 +280,13 @@ impl Workload {
         let log = Arc::clone(&self.logs[which]);
         if log.config().delete {
             self.written(&log);
-            log.flush().unwrap();
+            log.flusher().flush().unwrap();
             let start = log.log_start_offset();
             let stable = log.last_stable_offset();
             let room = usize::try_from(stable - start).unwrap();
             let somewhere = start + self.rng.below(room + 1) as Offset;
             let bases: Vec<Offset> = {
-                let state = log.lock_state();
+                let state = log.local.lock_state();
                 let bases = state.segments.iter().map(|s| s.base_offset);
                 bases.filter(|base| *base <= stable).collect()
             };
@@ -297,12 +297,12 @@ impl Workload {
                 _ => bases[self.rng.below(bases.len())],
             };
             let target = self.done[which].between_transactions(target);
-            log.delete_records_to(target.max(start)).unwrap();
-            log.persist_log_start().unwrap();
+            log.start().delete_records_to(target.max(start)).unwrap();
+            log.start().persist().unwrap();
             journal::mark(self.root.path(), STARTS[which], log.log_start_offset());
         }
         if self.rng.below(2) == 0 {
-            log.apply_retention(0, None).unwrap();
+            log.retention().apply(0, None).unwrap();
         }
     }
 

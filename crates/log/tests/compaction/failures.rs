@@ -16,7 +16,7 @@ fn a_damaged_segment_is_not_cleaned_and_is_tried_again_later() {
     use std::os::unix::fs::FileExt;
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let path = fixture.file(0, "log");
     let flip = |path: &std::path::Path| {
@@ -63,7 +63,7 @@ fn a_log_that_cannot_be_cleaned_does_not_hold_up_the_next_one() {
         .unwrap();
     for _ in 0..2 {
         fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
-        fixture.log().roll(0).unwrap();
+        fixture.log().appender().roll(0).unwrap();
         fixture.sealed();
         fixture.set_log(Arc::clone(&other));
     }
@@ -96,7 +96,7 @@ fn oversized_batch_is_kept_and_the_others_are_cleaned() {
     let records = [("a", Some(large.as_str())), ("c", Some("1"))];
     fixture.put(batch_of(&records, Compression::Zstd, None, false));
     fixture.put(keyed(&[("b", Some("2")), ("c", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let cleaner = LogCleaner::new(CleanerOptions {
         max_decompressed_bytes: 5_000,
@@ -124,7 +124,7 @@ fn tombstone_after_an_oversized_batch_is_kept() {
     fixture.put(batch_of(&records, Compression::Zstd, None, false));
     fixture.put(keyed(&[("a", None)]));
     fixture.put(keyed(&[("z", Some("1"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let cleaner = LogCleaner::new(CleanerOptions {
         max_decompressed_bytes: 5_000,
@@ -137,7 +137,7 @@ fn tombstone_after_an_oversized_batch_is_kept() {
     clean_at(0).unwrap();
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [1, 2, 3, 4, 5]);
     fixture.put(keyed(&[("z", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     clean_at(10_000).unwrap();
     // The horizon has passed. The tombstone for `b` precedes the large batch, so it is removed.
@@ -149,7 +149,7 @@ fn tombstone_after_an_oversized_batch_is_kept() {
 fn round_removes_leftovers_of_earlier_rounds() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let left = ["log.cleaned", "index.cleaned"].map(|name| fixture.file(7, name));
     left.iter()

@@ -173,7 +173,7 @@ impl World {
                 committed,
             } => self.end(11 + i64::from(*producer), *committed),
             Step::Roll => {
-                self.fixture.log().roll(0).unwrap();
+                self.fixture.log().appender().roll(0).unwrap();
             }
             Step::Clean { slots } => {
                 self.fixture.sealed();
@@ -236,7 +236,7 @@ impl World {
             ..config
         };
         self.fixture.log().update_config(with_delete);
-        self.fixture.log().apply_retention(0, None).unwrap();
+        self.fixture.log().retention().apply(0, None).unwrap();
         self.fixture.log().update_config(config);
     }
 

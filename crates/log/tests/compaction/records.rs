@@ -54,9 +54,9 @@ fn the_newest_record_of_each_key_stays_at_its_offset() {
 fn a_limit_keeps_later_records_from_replacing_earlier_ones() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
-    let limit = fixture.log().limit_compaction();
+    let limit = fixture.log().compaction().hold_at_last_stable();
     fixture.put(keyed(&[("a", Some("3"))]));
     roll_and_clean(&fixture, 0);
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [1, 2]);
@@ -113,7 +113,7 @@ fn last_batch_of_a_round_is_kept() {
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(in_transaction(3, 0, &[("a", Some("no"))]));
     fixture.put(marker(3, false)); // 2
-    fixture.log().expire_producers(i64::MAX);
+    fixture.log().producers().expire(i64::MAX);
     roll_and_clean(&fixture, 0);
     let last = |fixture: &Fixture| {
         let all = batches(fixture.log(), 0);
@@ -127,6 +127,10 @@ fn last_batch_of_a_round_is_kept() {
     roll_and_clean(&fixture, 20_000);
     assert_eq!(last(&fixture), (4, 1));
     assert_eq!(fixture.log().log_end_offset(), 5);
-    let read = fixture.log().read(0, 10_000, Offset::MAX, true).unwrap();
+    let read = fixture
+        .log()
+        .reader()
+        .read(0, 10_000, Offset::MAX, true)
+        .unwrap();
     assert_eq!(read.end_offset, 5);
 }

@@ -15,7 +15,7 @@ fn active_segment_is_not_cleaned() {
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(keyed(&[("a", Some("2"))]));
     assert!(clean(fixture.log(), 0).is_none());
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.put(keyed(&[("a", Some("3"))]));
     fixture.sealed();
     clean(fixture.log(), 0).unwrap();
@@ -26,7 +26,7 @@ fn active_segment_is_not_cleaned() {
         ..compacted()
     };
     fixture.log().update_config(delete);
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     assert!(clean(fixture.log(), 0).is_none());
 }
@@ -42,12 +42,12 @@ fn dirty_ratio_and_lags_decide_when_to_clean() {
     let fixture = Fixture::new(config.clone(), 0);
     let put = |value| fixture.put(keyed(&[("a", Some(value)), ("b", Some(value))])); // times 1000, 1001
     put("1");
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     assert!(clean(fixture.log(), 1500).is_none());
     clean(fixture.log(), 1501).unwrap();
     put("2");
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     assert!(clean(fixture.log(), 9000).is_none()); // the dirty ratio does not exceed 0.5
     let status = cleaner().status(&[Arc::clone(fixture.log())], 9000);
@@ -96,7 +96,7 @@ fn a_small_map_needs_more_rounds_and_loses_nothing() {
             fixture.put(keyed(&[(&key, Some(&value)), (&key, Some(&value))]));
         }
     }
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let small = LogCleaner::new(CleanerOptions {
         dedupe_buffer_bytes: 20 * 8,
@@ -135,7 +135,7 @@ fn cleaning_continues_after_retention_deletes_segments() {
     }
     roll_and_clean(&fixture, 0);
     let before = uncommitted(fixture.log(), 0);
-    let outcome = fixture.log().apply_retention(0, None).unwrap();
+    let outcome = fixture.log().retention().apply(0, None).unwrap();
     assert!(outcome.deleted_segments > 0 && outcome.log_start_offset > 0);
     assert_eq!(fixture.log().log_start_offset(), outcome.log_start_offset);
     let start = outcome.log_start_offset;
@@ -169,7 +169,7 @@ fn the_checkpoint_names_the_first_dirty_offset() {
     std::fs::write(&path, "0\n1\nflights 3 99\n").unwrap();
     fixture.load();
     assert!(clean(fixture.log(), 0).is_some()); // a checkpoint past the log end is ignored
-    fixture.log().delete().unwrap();
+    fixture.log().lifecycle().delete().unwrap();
     fixture.dir().checkpoint().unwrap();
     assert_eq!(text(), "0\n0\n");
 }
@@ -178,7 +178,7 @@ fn the_checkpoint_names_the_first_dirty_offset() {
 fn a_stopped_cleaner_leaves_the_log_as_it_was() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let cleaner = cleaner();
     cleaner.stop();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use strandline_log::LogConfig;
+use strandline_log::{LogConfig, LogRange};
 use strandline_records::Compression;
 use strandline_types::Offset;
 
@@ -19,13 +19,13 @@ fn small_segments_merge_within_the_size_limit() {
     for round in 0..10 {
         let key = format!("k{round}");
         fixture.put(keyed(&[(&key, Some(&value))]));
-        fixture.log().roll(0).unwrap();
+        fixture.log().appender().roll(0).unwrap();
     }
     fixture.sealed();
-    assert_eq!(fixture.log().segment_count(), 11);
+    assert_eq!(fixture.log().segments().count(), 11);
     clean(fixture.log(), 0).unwrap();
     // Two segments of 380 bytes fit into 1000.
-    assert_eq!(fixture.log().segment_count(), 6);
+    assert_eq!(fixture.log().segments().count(), 6);
     for base in fixture.segment_files() {
         assert!(std::fs::metadata(fixture.file(base, "log")).unwrap().len() <= 1000);
     }
@@ -33,7 +33,7 @@ fn small_segments_merge_within_the_size_limit() {
     let mut fixture = fixture;
     fixture.reopen_cleanly();
     assert_eq!(uncommitted(fixture.log(), 0).len(), 10);
-    assert_eq!(fixture.log().segment_count(), 6);
+    assert_eq!(fixture.log().segments().count(), 6);
 }
 
 // L-45, S-1: a segment without a batch cannot be uploaded when the topic is tiered later
@@ -42,9 +42,9 @@ fn emptied_segment_merges_with_the_next_regardless_of_size() {
     let fixture = Fixture::new(compacted(), 0);
     let value = "x".repeat(600);
     fixture.put(keyed(&[("a", Some(&value))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.put(keyed(&[("a", Some(&value))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let smaller = LogConfig {
         segment_bytes: 500,
@@ -52,7 +52,7 @@ fn emptied_segment_merges_with_the_next_regardless_of_size() {
     };
     fixture.log().update_config(smaller);
     clean(fixture.log(), 0).unwrap();
-    let first = fixture.log().range_from(0, 2).unwrap().unwrap();
+    let first = LogRange::of(fixture.log(), 0, 2).unwrap().unwrap();
     assert_eq!((first.base_offset, first.next_offset), (0, 2));
     assert!(first.ends_segment && first.slice.len > 500);
 }
@@ -63,7 +63,7 @@ fn cleaned_segment_keeps_the_newest_modification_time() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(keyed(&[("a", Some("2"))]));
-    fixture.log().roll(0).unwrap();
+    fixture.log().appender().roll(0).unwrap();
     fixture.sealed();
     let modified = || {
         std::fs::metadata(fixture.file(0, "log"))
@@ -83,21 +83,25 @@ fn a_fetch_at_a_removed_offset_gets_the_next_batch() {
         let fixture = Fixture::new(compacted(), tail);
         for value in ["1", "2", "3"] {
             fixture.put(keyed(&[("a", Some(value))]));
-            fixture.log().roll(0).unwrap();
+            fixture.log().appender().roll(0).unwrap();
         }
         fixture.put(keyed(&[("b", Some("4"))]));
         fixture.sealed();
-        let slice = fixture.log().read(0, 10_000, 1, true).unwrap();
+        let slice = fixture.log().reader().read(0, 10_000, 1, true).unwrap();
         clean(fixture.log(), 0).unwrap();
         for at in 0..3 {
-            let read = fixture.log().read(at, 1, Offset::MAX, true).unwrap();
+            let read = fixture
+                .log()
+                .reader()
+                .read(at, 1, Offset::MAX, true)
+                .unwrap();
             let first = read.batches().unwrap()[0].header();
             assert_eq!(
                 (first.base_offset, read.end_offset),
                 (2, 3),
                 "{at}, tail {tail}"
             );
-            let bounded = fixture.log().read(at, 10_000, 2, true).unwrap();
+            let bounded = fixture.log().reader().read(at, 10_000, 2, true).unwrap();
             assert!(bounded.parts.is_empty());
         }
         // A slice read before the cleaning is unchanged.
@@ -141,7 +145,7 @@ fn readers_see_a_consistent_log_while_it_is_cleaned() {
                 ("c", Some(&value)),
             ];
             fixture.put(keyed(&pairs));
-            fixture.log().roll(0).unwrap();
+            fixture.log().appender().roll(0).unwrap();
             fixture.sealed();
             clean(fixture.log(), i64::from(round) * 700).unwrap();
         }
@@ -178,6 +182,7 @@ fn timestamp_lookups_find_only_remaining_records() {
     let at = |t| {
         fixture
             .log()
+            .time_lookup()
             .offset_for_timestamp(t, 100)
             .unwrap()
             .map(|f| (f.offset, f.timestamp))
@@ -185,10 +190,20 @@ fn timestamp_lookups_find_only_remaining_records() {
     assert_eq!(at(1000), Some((0, 1000)));
     assert_eq!(at(1002), Some((2, 1002)));
     assert_eq!(at(1003), None); // both records with timestamp 1003 were removed
-    let max = fixture.log().max_timestamp_record().unwrap().unwrap();
+    let max = fixture
+        .log()
+        .time_lookup()
+        .max_timestamp_record()
+        .unwrap()
+        .unwrap();
     assert_eq!((max.offset, max.timestamp), (2, 1002));
     let mut fixture = fixture;
     fixture.reopen_after_crash();
-    let max = fixture.log().max_timestamp_record().unwrap().unwrap();
+    let max = fixture
+        .log()
+        .time_lookup()
+        .max_timestamp_record()
+        .unwrap()
+        .unwrap();
     assert_eq!((max.offset, max.timestamp), (2, 1002));
 }

@@ -31,7 +31,8 @@ fn aborted_records_are_removed_before_their_marker() {
     assert_eq!(offsets(&committed(&log, 0)), [4, 6]);
     // The aborted records still existed when this round began, so it keeps their marker and its
     // index entry. The next round sets the delete horizon. Both are removed once that has passed.
-    let aborted = |log: &strandline_log::Log| log.aborted_transactions(0, 100).unwrap().len();
+    let aborted =
+        |log: &strandline_log::Log| log.aborts().aborted_transactions(0, 100).unwrap().len();
     assert_eq!(aborted(&log), 1);
     fixture.put(keyed(&[("b", Some("3"))]));
     roll_and_clean(&fixture, 6000);
@@ -85,7 +86,7 @@ fn a_commit_marker_stays_as_long_as_a_record_of_its_transaction() {
         .find(of_seven)
         .unwrap();
     assert_eq!(kept.header().record_count, 0);
-    fixture.log().expire_producers(i64::MAX);
+    fixture.log().producers().expire(i64::MAX);
     for now in [20_000, 21_000, 22_000] {
         fixture.put(keyed(&[("x", Some("3"))]));
         roll_and_clean(&fixture, now);
@@ -183,23 +184,34 @@ fn a_copy_of_a_compacted_log_has_its_epochs_and_no_open_transaction() {
     let leader = Fixture::new(compacted(), 0);
     let follower = Fixture::new(compacted(), 0);
     let put = |batch, epoch| {
-        leader.log().append_as_leader(batch, epoch, 0).unwrap();
+        leader
+            .log()
+            .appender()
+            .append_as_leader(batch, epoch, 0)
+            .unwrap();
         leader.written();
     };
     put(keyed(&[("kept", Some("1"))]), 0);
     put(in_transaction(3, 0, &[("a", Some("no"))]), 1);
     put(marker(3, false), 2);
-    leader.log().expire_producers(i64::MAX);
+    leader.log().producers().expire(i64::MAX);
     for round in 0..4 {
         put(keyed(&[("a", Some("2"))]), 3);
         roll_and_clean(&leader, round * 10_000);
     }
     for batch in batches(leader.log(), 0) {
         assert!(!batch.header().has_producer_id());
-        follower.log().append_as_follower(batch, 0).unwrap();
+        follower
+            .log()
+            .appender()
+            .append_as_follower(batch, 0)
+            .unwrap();
     }
     follower.written();
-    assert_eq!(follower.log().leader_epochs(), leader.log().leader_epochs());
+    assert_eq!(
+        follower.log().epochs().history(),
+        leader.log().epochs().history()
+    );
     assert_eq!(offsets(&committed(follower.log(), 0)), [0, 6]);
 }
 
@@ -210,6 +222,7 @@ fn a_compacted_log_keeps_the_start_of_a_first_epoch_above_zero() {
     for round in 0..3 {
         leader
             .log()
+            .appender()
             .append_as_leader(keyed(&[("a", Some("1"))]), 1, 0)
             .unwrap();
         leader.written();

@@ -12,7 +12,7 @@ pub(crate) fn batches(log: &Log, start: Offset) -> Vec<Batch> {
     let mut at = start;
     let mut all = Vec::new();
     while at < end {
-        let read = log.read(at, 700, end, true).unwrap();
+        let read = log.reader().read(at, 700, end, true).unwrap();
         let some = read.batches().unwrap();
         if read.end_offset == at {
             // Newer records have superseded all remaining records below `end`. Like a consumer, get
@@ -55,7 +55,7 @@ pub(crate) fn uncommitted(log: &Log, start: Offset) -> Vec<Record> {
 /// offset and filters by aborted transactions and markers (F-31).
 pub(crate) fn committed(log: &Log, start: Offset) -> Vec<Record> {
     let end = log.last_stable_offset();
-    let mut ahead = log.aborted_transactions(start, end).unwrap();
+    let mut ahead = log.aborts().aborted_transactions(start, end).unwrap();
     ahead.reverse();
     let mut aborted = BTreeSet::new();
     let mut found = Vec::new();

@@ -9,10 +9,6 @@ use std::path::Path;
 use crate::tidy::files::Source;
 use crate::tidy::finding::Finding;
 
-/// The one import that may close a cycle, as directory, importer and imported module. A log and its
-/// directory hold each other at run time. Separating the types would add a dynamic call to appends.
-const EXCEPTION: (&str, &str, &str) = ("crates/log/src", "log", "dir");
-
 /// The words that begin an item other than a module or an import.
 const ITEM_KEYWORDS: [&str; 8] = [
     "const", "enum", "fn", "impl", "static", "struct", "trait", "type",
@@ -31,13 +27,7 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
             .iter()
             .filter_map(|source| Some((module(source, directory)?, source)))
             .collect();
-        let mut imports = Modules::of(&files).imports();
-        if let Some(allowed) = imports
-            .get_mut(EXCEPTION.1)
-            .filter(|_| directory == EXCEPTION.0)
-        {
-            allowed.remove(EXCEPTION.2);
-        }
+        let imports = Modules::of(&files).imports();
         for (module, source) in &files {
             // Report each cycle once, at its first file.
             if let Some(cycle) = cycle(module, &imports).filter(|c| c.iter().min() == c.first()) {

@@ -76,6 +76,7 @@ impl<'a> Entry<'a> {
             partition, fetch, ..
         } = self.request;
         let log = partition.as_ref().map(|partition| &partition.log);
-        self.result.bytes > 0 && log.is_ok_and(|log| fetch.fetch_offset < log.active_base_offset())
+        self.result.bytes > 0
+            && log.is_ok_and(|log| fetch.fetch_offset < log.segments().active_base_offset())
     }
 }

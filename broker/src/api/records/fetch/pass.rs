@@ -244,7 +244,7 @@ impl<'a> Pass<'a> {
             }
             if let Some(visible) = &mut result.visible {
                 // The follower deletes all earlier records, and as a leader also those in the bucket.
-                let stored = partition.log.stored_start_offset();
+                let stored = partition.log.start().stored_offset();
                 visible.log_start_offset = visible.log_start_offset.min(stored);
             }
             result.tiered_end =

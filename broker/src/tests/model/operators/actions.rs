@@ -192,7 +192,7 @@ impl Operator {
         for topic in USED {
             let partition = world.partition(topic);
             let io = &world.broker().io;
-            partition.log.roll(now_ms).unwrap();
+            partition.log.appender().roll(now_ms).unwrap();
             world.wait_until_sealed(topic);
             if Rules::of(world, topic).ends_tiering
                 && !world.segment_objects(partition.log.topic_id()).is_empty()

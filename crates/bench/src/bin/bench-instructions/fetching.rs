@@ -22,7 +22,12 @@ pub(crate) fn from_memory() -> Outcome<()> {
     let upper = fixture.log.high_watermark();
     calls(
         |call| Ok(offset(call)),
-        |offset| fixture.log.read_from_memory(offset, MAX_BYTES, upper, true),
+        |offset| {
+            fixture
+                .log
+                .reader()
+                .read_from_memory(offset, MAX_BYTES, upper, true)
+        },
         |read| matches!(read, Some(Ok(read)) if !read.parts.is_empty()),
     )
 }
@@ -32,12 +37,12 @@ pub(crate) fn from_file() -> Outcome<()> {
     let fixture = Fixture::new(0, LogConfig::default())?;
     fixture.fill(BATCHES)?;
     // Seal the segment, so that the whole index is in its file.
-    fixture.log.roll(crate::batches::NOW_MS)?;
+    fixture.log.appender().roll(crate::batches::NOW_MS)?;
     fixture.fill(1)?;
     let upper = fixture.log.high_watermark();
     calls(
         |call| Ok(offset(call)),
-        |offset| fixture.log.read(offset, MAX_BYTES, upper, true),
+        |offset| fixture.log.reader().read(offset, MAX_BYTES, upper, true),
         |read| matches!(read, Ok(read) if !read.parts.is_empty()),
     )
 }

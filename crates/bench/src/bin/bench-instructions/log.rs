@@ -31,7 +31,7 @@ impl Fixture {
         let partition = TopicPartition::new(TopicName::new("orders")?, 0);
         let log = dir.create_log(partition, TopicId::random(), config)?;
         let (sender, written) = sync_channel(1024);
-        log.set_on_written(Box::new(move |end| {
+        log.writer().set_on_written(Box::new(move |end| {
             // The receiver is dropped when the case ends.
             let _ = sender.send(end.unwrap_or(Offset::MAX));
         }));
@@ -54,7 +54,7 @@ impl Fixture {
         let bytes = batch(Compression::None, 4, 1000)?;
         for _ in 0..batches {
             let batch = Batch::from_bytes(bytes.clone())?;
-            let appended = self.log.append_as_leader(batch, 0, NOW_MS)?;
+            let appended = self.log.appender().append_as_leader(batch, 0, NOW_MS)?;
             self.wait(appended.last_offset + 1)?;
         }
         self.log.set_high_watermark(self.log.log_end_offset());
@@ -71,7 +71,7 @@ pub(crate) fn append() -> Outcome<()> {
             fixture.wait_until_idle()?;
             Ok(Batch::from_bytes(bytes.clone())?)
         },
-        |batch| fixture.log.append_as_leader(batch, 0, NOW_MS),
+        |batch| fixture.log.appender().append_as_leader(batch, 0, NOW_MS),
         |appended| appended.is_ok(),
     )
 }

@@ -88,13 +88,13 @@ fn measure_log(partition: Arc<Partition>, blocked: &Blocked) -> MeasuredLog {
         None => !demand::is_blocked(&partition),
     };
     let offsets = partition.log.offsets();
-    let active_base = partition.log.active_base_offset();
+    let active_base = partition.log.segments().active_base_offset();
     // Slower producers would only prolong an open transaction.
     let is_in_transaction = |base| offsets.last_stable < offsets.high_watermark.min(base);
     let mut space = LogSpace::default();
     let mut base = offsets.local_log_start;
     let pinned = local_retention::unpinned(&partition, Offset::MAX);
-    for segment in partition.log.segment_statuses() {
+    for segment in partition.log.segments().statuses() {
         let is_tiered = segment.next_offset <= tiered_end;
         let is_held = segment.next_offset > pinned || !is_tiered && is_in_transaction(base);
         let can_leave = is_tiered || can_upload;

@@ -23,10 +23,10 @@ impl Follower {
         match self.rng.below(10) {
             0..6 => self.append(),
             6 => {
-                self.log.flush_appended().unwrap();
+                self.log.flusher().flush_appended().unwrap();
                 self.promise(self.log.log_end_offset());
             }
-            7 => self.log.dir().write_checkpoints().unwrap(),
+            7 => self.log.local.dir().write_checkpoints().unwrap(),
             _ => self.truncate(),
         }
     }
@@ -46,14 +46,17 @@ impl Follower {
         let value = format!("{version}-{}", "x".repeat(self.rng.below(200)));
         let mut batch = batch(&[("k".to_owned(), value.clone())]);
         batch.set_offset_and_epoch(end as i64, epoch);
-        self.log.append_as_follower(batch, 0).unwrap();
+        self.log.appender().append_as_follower(batch, 0).unwrap();
         self.records().push((epoch, value));
     }
 
     fn truncate(&mut self) {
         let to = self.rng.below(self.versions.last().unwrap().len() + 1);
         self.promise(self.flushed.min(to as i64));
-        assert_eq!(self.log.truncate_to(to as i64).unwrap(), to as i64);
+        assert_eq!(
+            self.log.truncator().truncate_to(to as i64).unwrap(),
+            to as i64
+        );
         let mut records = self.versions.last().unwrap().clone();
         records.truncate(to);
         self.versions.push(records);
@@ -84,7 +87,7 @@ fn power_loss_never_mixes_truncated_and_new_records() {
             versions: vec![Records::new()],
         };
         follower.append();
-        follower.log.flush_appended().unwrap();
+        follower.log.flusher().flush_appended().unwrap();
         dir.checkpoint().unwrap();
         follower.promise(1);
         for _ in 0..60 {
@@ -109,7 +112,10 @@ fn power_loss_never_mixes_truncated_and_new_records() {
             let log = load(&dir).remove(0);
             let found = read(&log).0;
             let found = found.iter().map(|(offset, (_, value))| {
-                (log.epoch_for_offset(*offset).unwrap(), value.clone())
+                (
+                    log.epochs().epoch_for_offset(*offset).unwrap(),
+                    value.clone(),
+                )
             });
             let found: Records = found.collect();
             assert!(

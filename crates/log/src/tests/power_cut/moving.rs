@@ -11,10 +11,10 @@ fn fill(log: &Log, history: &mut History, count: usize) {
         let offset = log.log_end_offset();
         let pair = ("k".to_owned(), format!("v{offset}-{}", "x".repeat(200)));
         let batch = batch(std::slice::from_ref(&pair));
-        log.append_as_leader(batch, 0, 0).unwrap();
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
         history.insert(offset, pair);
     }
-    log.flush_appended().unwrap();
+    log.flusher().flush_appended().unwrap();
 }
 
 /// Moves a log that grows before, during and after the move. Marks each durable end offset.
@@ -25,8 +25,8 @@ fn moved(root: &Path, history: &mut History) {
     let log = source.create_log(partition("plain"), id, config).unwrap();
     fill(&log, history, 8);
     log.set_high_watermark(8);
-    log.delete_records_to(2).unwrap();
-    log.persist_log_start().unwrap();
+    log.start().delete_records_to(2).unwrap();
+    log.start().persist().unwrap();
     journal::mark(root, "durable", 8);
     let mut running = LogMove::start(Arc::clone(&log), Arc::clone(&target)).unwrap();
     running.step(1000).unwrap();

@@ -9,9 +9,9 @@ pub(super) fn read(log: &Log) -> (History, History) {
     let end = log.log_end_offset();
     let mut committed = History::new();
     let stable = log.last_stable_offset();
-    let aborted = log.aborted_transactions(0, end).unwrap();
+    let aborted = log.aborts().aborted_transactions(0, end).unwrap();
     while at < log.log_end_offset() {
-        let read = log.read(at, 500, Offset::MAX, true).unwrap();
+        let read = log.reader().read(at, 500, Offset::MAX, true).unwrap();
         assert!(read.end_offset > at, "{} lacks {at}", log.partition());
         for batch in read.batches().unwrap() {
             assert!(batch.verify_crc().is_ok());
@@ -96,7 +96,7 @@ pub(super) fn check(
                 Some(record),
                 "{name}, offset {offset}"
             );
-            let epoch = log.epoch_for_offset(*offset);
+            let epoch = log.epochs().epoch_for_offset(*offset);
             let expected = done.epoch(*offset);
             assert_eq!(epoch, Some(expected), "R-9: {name}, offset {offset}");
         }
@@ -114,7 +114,11 @@ pub(super) fn check(
             let mut expected = done.committed(end);
             expected.retain(|offset, _| *offset >= start);
             assert_eq!(committed, expected, "{name} up to {end}");
-            let aborted = log.aborted_transactions(0, end).unwrap().into_iter();
+            let aborted = log
+                .aborts()
+                .aborted_transactions(0, end)
+                .unwrap()
+                .into_iter();
             let aborted = aborted.map(|a| (a.producer_id, a.first_offset, a.last_offset));
             let aborted: Vec<_> = aborted.filter(|(_, first, _)| *first >= start).collect();
             let mut expected = done.aborted(end);
@@ -130,7 +134,10 @@ pub(super) fn check(
         // The log accepts new appends.
         let end = log.log_end_offset();
         let pairs = [("k".to_owned(), "v".to_owned())];
-        let next = log.append_as_leader(batch(&pairs), 0, 0).unwrap();
+        let next = log
+            .appender()
+            .append_as_leader(batch(&pairs), 0, 0)
+            .unwrap();
         assert_eq!(next.base_offset, end);
     }
     for name in NAMES {
@@ -152,7 +159,8 @@ fn check_producers(log: &Log, done: &LogModel, end: Offset) {
         }
         let send = |sequence: i32| {
             let builder = builder().with_producer(pid, 0, sequence).transactional();
-            log.append_as_leader(built(builder, &pairs), 0, 0)
+            log.appender()
+                .append_as_leader(built(builder, &pairs), 0, 0)
         };
         let gap = send(next + 1);
         assert!(

@@ -15,13 +15,13 @@ fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
     for offset in 0..40 {
         let pair = ("k".to_owned(), format!("v{offset}-{}", "x".repeat(100)));
         let batch = batch(std::slice::from_ref(&pair));
-        log.append_as_leader(batch, 0, 0).unwrap();
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
         history.insert(offset, pair);
     }
     while log.written_end_offset() < log.log_end_offset() {
         std::thread::yield_now();
     }
-    let state = log.lock_state();
+    let state = log.local.lock_state();
     let bases: Vec<Offset> = state.segments.iter().map(|s| s.base_offset).collect();
     drop(state);
     let path = SegmentFile::Log.path(&log.folder(), bases[1]);
@@ -60,7 +60,10 @@ fn power_loss_during_recovery_truncation_leaves_no_gap() {
             disk.write_to(root.path(), target.path()).unwrap();
             let dir = open(target.path());
             let log = load(&dir).remove(0);
-            let expected: History = history.range(..log.log_end_offset()).map(own).collect();
+            let expected: History = history
+                .range(..log.log_end_offset())
+                .map(|(offset, pair)| (*offset, pair.clone()))
+                .collect();
             assert_eq!(read(&log).0, expected, "a cut before {:?}", ops.get(at));
         }
     }
@@ -79,16 +82,16 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() 
     for pid in PRODUCERS {
         let builder = builder().with_producer(pid, 0, 0);
         let batch = built(builder, std::slice::from_ref(&pair));
-        log.append_as_leader(batch, 0, 0).unwrap();
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
     }
     while log.written_end_offset() < 2 {
         std::thread::yield_now();
     }
     log.set_high_watermark(2);
-    log.flush().unwrap();
-    log.delete_records_to(2).unwrap();
-    log.persist_log_start().unwrap();
-    assert_eq!(log.apply_retention(0, None).unwrap().deleted_segments, 1);
+    log.flusher().flush().unwrap();
+    log.start().delete_records_to(2).unwrap();
+    log.start().persist().unwrap();
+    assert_eq!(log.retention().apply(0, None).unwrap().deleted_segments, 1);
     journal::mark(root.path(), "stop", 0);
     drop(log);
     dir.close().unwrap();
@@ -104,7 +107,7 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() 
         disk.write_to(root.path(), target.path()).unwrap();
         let log = load(&open(target.path())).remove(0);
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (2, 2));
-        assert_eq!(log.producers().len(), 2, "a cut before {:?}", ops.get(at));
+        assert_eq!(log.producers().count(), 2, "a cut before {:?}", ops.get(at));
     }
 }
 
@@ -120,19 +123,20 @@ fn segments_after_lost_unflushed_records_are_deleted() {
         let pair = ("k".to_owned(), "v".to_owned());
         let send = |log: &Log, sequence: i32| {
             let builder = builder().with_producer(PRODUCERS[0], 0, sequence);
-            log.append_as_leader(built(builder, std::slice::from_ref(&pair)), 0, 0)
+            log.appender()
+                .append_as_leader(built(builder, std::slice::from_ref(&pair)), 0, 0)
         };
         send(&log, 0).unwrap();
-        log.roll(0).unwrap();
-        log.flush_appended().unwrap();
+        log.appender().roll(0).unwrap();
+        log.flusher().flush_appended().unwrap();
         dir.checkpoint().unwrap();
         send(&log, 1).unwrap();
-        let size = log.size_in_bytes() / 2;
+        let size = log.segments().size_in_bytes() / 2;
         send(&log, 2).unwrap();
-        log.roll(0).unwrap();
+        log.appender().roll(0).unwrap();
         send(&log, 3).unwrap();
-        log.roll(0).unwrap();
-        while log.lock_state().writer_base < 4 {
+        log.appender().roll(0).unwrap();
+        while log.local.lock_state().writer_base < 4 {
             std::thread::yield_now();
         }
         let folder = log.folder().to_path_buf();
@@ -143,7 +147,7 @@ fn segments_after_lost_unflushed_records_are_deleted() {
         let log = load(&dir).remove(0);
         let end = 1 + left as i64;
         assert_eq!(log.log_end_offset(), end, "{name}");
-        assert_eq!(log.active_base_offset(), 1);
+        assert_eq!(log.segments().active_base_offset(), 1);
         let again = send(&log, end as i32).unwrap();
         assert!(!again.duplicate && again.base_offset == end);
     }
@@ -174,15 +178,15 @@ fn offsets_after_losing(lost: &[Offset], start: Offset) -> (Offset, Offset) {
     let pair = ("k".to_owned(), "v".to_owned());
     for end in 1..=4 {
         let batch = built(builder(), std::slice::from_ref(&pair));
-        log.append_as_leader(batch, 0, 0).unwrap();
-        log.roll(0).unwrap();
-        while log.lock_state().writer_base < end {
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
+        log.appender().roll(0).unwrap();
+        while log.local.lock_state().writer_base < end {
             std::thread::yield_now();
         }
     }
     log.set_high_watermark(4);
-    log.delete_records_to(start).unwrap();
-    log.persist_log_start().unwrap();
+    log.start().delete_records_to(start).unwrap();
+    log.start().persist().unwrap();
     let folder = log.folder().to_path_buf();
     drop((log, dir));
     for base in lost {
@@ -205,21 +209,21 @@ fn flushed_records_survive_a_power_loss_during_retention() {
     };
     let log = dir.create_log(partition("plain"), TopicId::random(), config);
     let log = log.unwrap();
-    log.dir().janitor.stop(); // it would flush the rolled segment
+    log.local.dir().janitor.stop(); // it would flush the rolled segment
     let pair = [("k".to_owned(), "v".to_owned())];
-    log.append_as_leader(batch(&pair), 0, 0).unwrap();
-    log.roll(0).unwrap();
-    log.append_as_leader(batch(&pair), 0, 0).unwrap();
+    log.appender().append_as_leader(batch(&pair), 0, 0).unwrap();
+    log.appender().roll(0).unwrap();
+    log.appender().append_as_leader(batch(&pair), 0, 0).unwrap();
     while log.written_end_offset() < 2 {
         std::thread::yield_now();
     }
     log.set_high_watermark(2);
     // A directory in the way stops the deletion before it renames the segment.
-    let deleted = SegmentFile::Log.path_with_suffix(&log.folder(), 0, crate::log::DELETED);
+    let deleted = SegmentFile::Log.path_with_suffix(&log.folder(), 0, crate::swap_steps::DELETED);
     std::fs::create_dir(deleted).unwrap();
-    assert!(log.apply_retention(0, None).is_err());
+    assert!(log.retention().apply(0, None).is_err());
     assert_eq!(log.log_start_offset(), 1);
-    log.flush().unwrap();
+    log.flusher().flush().unwrap();
     let ops = journal::end(root.path());
     for seed in 0..20 {
         let target = TempDir::new().unwrap();
@@ -253,7 +257,8 @@ fn compaction_gap_survives_kills_without(checkpoints: &[&str]) {
     dir.checkpoint().unwrap();
     for (key, size) in [("a", 800), ("b", 1), ("b", 1200), ("c", 1000)] {
         let pair = (key.to_owned(), "x".repeat(size));
-        log.append_as_leader(batch(std::slice::from_ref(&pair)), 0, 0)
+        log.appender()
+            .append_as_leader(batch(std::slice::from_ref(&pair)), 0, 0)
             .unwrap();
     }
     while log.written_end_offset() < 4 {
@@ -285,9 +290,9 @@ fn lost_records_of_a_new_log_are_not_mistaken_for_compaction() {
         let log = dir.create_log(partition("table"), TopicId::random(), first_config);
         let log = log.unwrap();
         let pair = [("k".to_owned(), "v".to_owned())];
-        log.append_as_leader(batch(&pair), 0, 0).unwrap();
-        log.roll(0).unwrap();
-        log.append_as_leader(batch(&pair), 0, 0).unwrap();
+        log.appender().append_as_leader(batch(&pair), 0, 0).unwrap();
+        log.appender().roll(0).unwrap();
+        log.appender().append_as_leader(batch(&pair), 0, 0).unwrap();
         while log.written_end_offset() < 2 {
             std::thread::yield_now();
         }
@@ -296,10 +301,6 @@ fn lost_records_of_a_new_log_are_not_mistaken_for_compaction() {
         std::fs::write(first, []).unwrap();
         assert_eq!(load(&open(root.path()))[0].log_end_offset(), 0);
     }
-}
-
-fn own((offset, pair): (&Offset, &(String, String))) -> (Offset, (String, String)) {
-    (*offset, pair.clone())
 }
 
 // R-9, L-23: the epochs of deleted local segments cannot be rebuilt from batches.
@@ -314,32 +315,32 @@ fn leader_epochs_of_flushed_records_survive_a_power_loss() {
     let append = |epoch| {
         let pair = ("k".to_owned(), "v".to_owned());
         let batch = batch(std::slice::from_ref(&pair));
-        log.append_as_leader(batch, epoch, 0).unwrap();
+        log.appender().append_as_leader(batch, epoch, 0).unwrap();
         while log.written_end_offset() < log.log_end_offset() {
             std::thread::yield_now();
         }
         log.set_high_watermark(log.log_end_offset());
     };
     append(1);
-    log.roll(0).unwrap();
-    while log.lock_state().writer_base == 0 {
+    log.appender().roll(0).unwrap();
+    while log.local.lock_state().writer_base == 0 {
         std::thread::yield_now();
     }
-    let outcome = log.apply_retention(0, Some(0)).unwrap();
+    let outcome = log.retention().apply(0, Some(0)).unwrap();
     assert_eq!(
         (outcome.deleted_segments, outcome.local_log_start_offset),
         (1, 1)
     );
     append(3);
-    log.flush().unwrap();
-    let epochs = log.leader_epochs();
+    log.flusher().flush().unwrap();
+    let epochs = log.epochs().history();
     assert_eq!(epochs.entries().len(), 2);
     drop((log, dir));
     let ops = journal::end(root.path());
     let target = TempDir::new().unwrap();
     let disk = Disk::after_cut(&ops, ops.len(), &mut |_| 0);
     disk.write_to(root.path(), target.path()).unwrap();
-    assert_eq!(load(&open(target.path()))[0].leader_epochs(), epochs);
+    assert_eq!(load(&open(target.path()))[0].epochs().history(), epochs);
 }
 
 // P-60, L-32: once a producer's batches are deleted, only the snapshot has its state.
@@ -357,15 +358,15 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
             builder().with_producer(PRODUCERS[0], 0, 0),
             std::slice::from_ref(&pair),
         );
-        log.append_as_leader(batch, 0, 0).unwrap();
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
         while log.written_end_offset() < 1 {
             std::thread::yield_now();
         }
         log.set_high_watermark(1);
-        log.flush().unwrap();
-        log.delete_records_to(1).unwrap();
-        log.persist_log_start().unwrap();
-        assert_eq!(log.apply_retention(0, None).unwrap().deleted_segments, 1);
+        log.flusher().flush().unwrap();
+        log.start().delete_records_to(1).unwrap();
+        log.start().persist().unwrap();
+        assert_eq!(log.retention().apply(0, None).unwrap().deleted_segments, 1);
         drop((log, dir));
         let ops = journal::end(root.path());
         let target = TempDir::new().unwrap();
@@ -373,7 +374,7 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
         disk.write_to(root.path(), target.path()).unwrap();
         let log = load(&open(target.path())).remove(0);
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (1, 1));
-        assert!(log.producers().contains_key(&PRODUCERS[0]));
+        assert!(log.producers().entries().contains_key(&PRODUCERS[0]));
     }
 }
 

@@ -19,7 +19,7 @@ fn append(log: &Log, offset: Offset, epoch: i32, producer: i64, count: usize) {
     let builder = builder().with_producer(producer, 0, offset as i32);
     let mut batch = built(builder, &vec![("k".to_owned(), "v".to_owned()); count]);
     batch.set_offset_and_epoch(offset, epoch);
-    log.append_as_follower(batch, 0).unwrap();
+    log.appender().append_as_follower(batch, 0).unwrap();
     while log.written_end_offset() < log.log_end_offset() {
         std::thread::yield_now();
     }
@@ -54,12 +54,12 @@ fn truncated_epochs_do_not_describe_new_records() {
     for (end, epoch) in [(2, 1), (2, 3), (2, 6), (1, 1), (1, 3), (1, 5), (1, 6)] {
         let root = TempDir::new().unwrap();
         let (dir, log) = filled(root.path(), &[1, 1, 5]);
-        log.flush_appended().unwrap();
+        log.flusher().flush_appended().unwrap();
         dir.checkpoint().unwrap();
-        log.truncate_to(end).unwrap();
+        log.truncator().truncate_to(end).unwrap();
         append(&log, end, epoch, NEW_PRODUCER, 3);
         let target = lose_power(root.path());
-        let found = load(&open(target.path()))[0].leader_epochs();
+        let found = load(&open(target.path()))[0].epochs().history();
         assert_eq!(found, LeaderEpochs::new([(1, 0), (epoch, end)]));
     }
 }
@@ -69,11 +69,11 @@ fn truncated_epochs_do_not_describe_new_records() {
 fn recovery_keeps_an_epoch_that_starts_in_an_offset_gap() {
     let root = TempDir::new().unwrap();
     let (_dir, log) = filled(root.path(), &[1]);
-    log.begin_leadership(2).unwrap();
+    log.epochs().begin_leadership(2).unwrap();
     append(&log, 5, 2, OLD_PRODUCER, 1);
     sys::sync_file_system(root.path()).unwrap();
     let target = lose_power(root.path());
-    let found = load(&open(target.path()))[0].leader_epochs();
+    let found = load(&open(target.path()))[0].epochs().history();
     assert_eq!(found, LeaderEpochs::new([(1, 0), (2, 1)]));
 }
 
@@ -84,12 +84,12 @@ fn a_snapshot_of_truncated_records_does_not_return() {
     filled(root.path(), &[1, 1]).0.close().unwrap();
     let dir = open(root.path());
     let log = load(&dir).remove(0);
-    log.truncate_to(1).unwrap();
+    log.truncator().truncate_to(1).unwrap();
     append(&log, 1, 2, NEW_PRODUCER, 1);
     let target = lose_power(root.path());
     let dir = open(target.path());
     // An upload stores this snapshot in the bucket.
-    let range = load(&dir)[0].range_from(0, 2).unwrap().unwrap();
+    let range = crate::LogRange::of(&load(&dir)[0], 0, 2).unwrap().unwrap();
     let producers = producer_snapshot::decode(&range.producer_snapshot().unwrap()).unwrap();
     assert!(producers.entries().contains_key(&NEW_PRODUCER));
 }
@@ -117,14 +117,14 @@ fn records_do_not_return_after_a_kill_during_their_truncation() {
         let root = TempDir::new().unwrap();
         let (dir, log) = filled(root.path(), &[1, 1]);
         if has_rolled {
-            log.dir().janitor.stop(); // its flush would fail before the truncation
-            log.roll(0).unwrap();
+            log.local.dir().janitor.stop(); // its flush would fail before the truncation
+            log.appender().roll(0).unwrap();
         }
         append(&log, 2, 1, OLD_PRODUCER, 1);
         sys::sync_file_system(root.path()).unwrap();
         // A failed flush stops the truncation where a kill could.
         fail_flushes_below(&log.folder());
-        log.truncate_to(1).unwrap_err();
+        log.truncator().truncate_to(1).unwrap_err();
         allow_flushes_below(&log.folder());
         drop((log, dir));
         let end = load(&open(root.path()))[0].log_end_offset();
@@ -139,10 +139,13 @@ fn old_checkpoints_do_not_cover_new_records() {
     type Checkpoint = (fn(&Log), fn(&Log) -> Offset);
     let checkpoints: [Checkpoint; 3] = [
         (|log| _ = log.set_high_watermark(5), Log::high_watermark),
-        (|log| log.flush_to(2).unwrap(), Log::recovery_point),
         (
-            |log| log.set_cleaned_to(5).unwrap(),
-            |log| log.lock_state().cleaning.cleaned_to.unwrap_or(0),
+            |log| log.flusher().flush_to(2).unwrap(),
+            Log::recovery_point,
+        ),
+        (
+            |log| log.compaction().set_cleaned_to(5).unwrap(),
+            |log| log.local.lock_state().cleaning.cleaned_to.unwrap_or(0),
         ),
     ];
     let found = checkpoints.map(|(raise, get)| {
@@ -152,7 +155,7 @@ fn old_checkpoints_do_not_cover_new_records() {
         raise(&log);
         dir.checkpoint().unwrap();
         sys::sync_file_system(root.path()).unwrap();
-        assert_eq!(log.truncate_to(3).unwrap(), 1);
+        assert_eq!(log.truncator().truncate_to(3).unwrap(), 1);
         append(&log, 1, 2, NEW_PRODUCER, 9);
         let target = lose_power(root.path());
         get(&load(&open(target.path()))[0])
@@ -165,14 +168,14 @@ fn old_checkpoints_do_not_cover_new_records() {
 fn recovery_removes_a_time_index_entry_of_a_lost_record() {
     let root = TempDir::new().unwrap();
     let (dir, log) = filled(root.path(), &[1]);
-    log.flush_appended().unwrap();
+    log.flusher().flush_appended().unwrap();
     dir.checkpoint().unwrap();
     let target = lose_power(root.path());
     let entry = [&2000_i64.to_be_bytes()[..], &1_u32.to_be_bytes()].concat();
     fs::write(segment(target.path()).with_extension("timeindex"), entry).unwrap();
     fs::write(segment(target.path()).with_extension("index"), []).unwrap();
     let log = load(&open(target.path())).remove(0);
-    assert_eq!(log.lock_state().segments.active().max_timestamp, 1000);
+    assert_eq!(log.local.lock_state().segments.active().max_timestamp, 1000);
 }
 
 // F-31: zeros replace the entry's offsets, so it seems to belong to the flushed records.
@@ -186,23 +189,31 @@ fn recovery_removes_a_torn_transaction_index_entry() {
     let entry = [&[0; 2][..], &NEW_PRODUCER.to_be_bytes(), &[0; 24]].concat();
     fs::write(segment(target.path()).with_extension("txnindex"), entry).unwrap();
     let dir = open(target.path());
-    assert_eq!(load(&dir)[0].aborted_transactions(0, 1).unwrap(), []);
+    assert_eq!(
+        load(&dir)[0].aborts().aborted_transactions(0, 1).unwrap(),
+        []
+    );
 }
 
 #[test]
 fn a_late_flush_does_not_trim_a_segment_that_is_active_again() {
     let root = TempDir::new().unwrap();
     let (_dir, log) = filled(root.path(), &[1, 1]);
-    log.roll(0).unwrap();
-    log.truncate_to(1).unwrap();
+    log.appender().roll(0).unwrap();
+    log.truncator().truncate_to(1).unwrap();
     append(&log, 1, 2, NEW_PRODUCER, 1);
-    log.flush_appended().unwrap();
-    log.lock_state().segments.at_mut(0).unwrap().preallocated_to = 1 << 20;
+    log.flusher().flush_appended().unwrap();
+    log.local
+        .lock_state()
+        .segments
+        .at_mut(0)
+        .unwrap()
+        .preallocated_to = 1 << 20;
     // The writer has written these bytes, but has not yet updated the segment's size.
     let file = sys::open(&segment(root.path()), false).unwrap();
     let size = file.metadata().unwrap().len();
     sys::write_all_at(&file, &[1; 8], size).unwrap();
-    log.flush_rolled(0, 2).unwrap();
+    log.flusher().flush_rolled(0, 2).unwrap();
     journal::end(root.path());
     assert_eq!(file.metadata().unwrap().len(), size + 8);
 }
@@ -215,10 +226,11 @@ fn every_new_log_waits_until_the_checkpoints_forget_deleted_logs() {
     let create = |name| dir.create_log(partition(name), TopicId::random(), config(name));
     let logs = NAMES.map(|name| create(name).unwrap());
     dir.checkpoint().unwrap();
-    logs.iter().for_each(|log| log.delete().unwrap());
+    logs.iter()
+        .for_each(|log| log.lifecycle().delete().unwrap());
     let (created, results) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
-        let shared = logs[0].dir();
+        let shared = logs[0].local.dir();
         let _slow_disk = shared.hold_checkpoints();
         for name in NAMES {
             let created = &created;

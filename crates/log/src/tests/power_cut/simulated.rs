@@ -45,11 +45,11 @@ impl Replica {
             DiskEvent::Append(entry) => {
                 let mut batch = batch(&[("k".to_owned(), entry.value.to_string())]);
                 batch.set_offset_and_epoch(entries.len() as Offset, entry.epoch);
-                self.log.append_as_follower(batch, 0).unwrap();
+                self.log.appender().append_as_follower(batch, 0).unwrap();
                 entries.push(*entry);
             }
             DiskEvent::Flush(high_watermark) => {
-                self.log.flush_appended().unwrap();
+                self.log.flusher().flush_appended().unwrap();
                 self.log.set_high_watermark(*high_watermark as Offset);
                 self.dir.checkpoint().unwrap();
                 *flushed = entries.len();
@@ -60,7 +60,7 @@ impl Replica {
                 if (*end as Offset) < self.log.local_log_start_offset() {
                     self.recreate();
                 } else {
-                    self.log.truncate_to(*end as Offset).unwrap();
+                    self.log.truncator().truncate_to(*end as Offset).unwrap();
                 }
             }
             DiskEvent::Recreate(tiered) => {
@@ -83,7 +83,7 @@ impl Replica {
             leader_epochs: LeaderEpochs::new(epochs),
             producer_snapshot: bytes::Bytes::new(),
         };
-        self.log.delete().unwrap();
+        self.log.lifecycle().delete().unwrap();
         let name = partition("tiered");
         let id = self.log.topic_id();
         let config = config("tiered");
@@ -137,7 +137,7 @@ fn check_recovered(root: &Path, expected: &Expected) {
         allowed.contains(&(end as usize)),
         "the log ends at {end}, not in {allowed:?}"
     );
-    if log.is_log_start_known() {
+    if log.start().is_known() {
         assert_eq!(
             log.log_start_offset(),
             expected.local_start as Offset / 2,
@@ -148,7 +148,7 @@ fn check_recovered(root: &Path, expected: &Expected) {
     assert_eq!(records.len(), end as usize - expected.local_start);
     for (offset, (_, value)) in records {
         let found = Entry {
-            epoch: log.epoch_for_offset(offset).unwrap(),
+            epoch: log.epochs().epoch_for_offset(offset).unwrap(),
             value: value.parse().unwrap(),
         };
         assert_eq!(found, expected.entries[offset as usize]);

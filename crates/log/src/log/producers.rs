@@ -1,0 +1,168 @@
+//! The producer state of an open log, and the verification of new transactions (P-59, P-60, P-70…P-74).
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use strandline_types::{Offset, ProducerEpoch, ProducerId};
+
+use crate::error::LogError;
+use crate::local_log::LocalLog;
+use crate::log::abort_indexes::AbortIndexes;
+use crate::producer_state::{OpenTransactions, ProducerEntry};
+use crate::segment::SegmentFile;
+use crate::transaction_index::AbortedTransaction;
+use crate::verification::{VerificationGuard, VerificationRequest};
+use crate::{producer_snapshot, replay, sys};
+
+/// The idempotent and transactional producers of a log.
+#[derive(Debug)]
+pub struct LogProducers {
+    local: Arc<LocalLog>,
+    aborts: Arc<AbortIndexes>,
+}
+
+impl LogProducers {
+    pub(crate) fn new(local: Arc<LocalLog>, aborts: Arc<AbortIndexes>) -> Self {
+        Self { local, aborts }
+    }
+
+    /// Returns the state of each producer, for DescribeProducers.
+    pub fn entries(&self) -> HashMap<ProducerId, ProducerEntry> {
+        self.local.lock_state().producers.entries().clone()
+    }
+
+    /// Returns the number of producers whose state the log keeps.
+    pub fn count(&self) -> usize {
+        self.local.lock_state().producers.entries().len()
+    }
+
+    /// Returns the offset of a producer's last record, if it has one in its current epoch.
+    pub fn last_offset_of(&self, producer_id: ProducerId) -> Option<Offset> {
+        let state = self.local.lock_state();
+        let batch = state
+            .producers
+            .entries()
+            .get(&producer_id)?
+            .batches()
+            .last()?;
+        Some(batch.last_offset)
+    }
+
+    /// Removes producers that were idle for `producer.id.expiration.ms` and returns their number
+    /// (P-59).
+    pub fn expire(&self, now_ms: i64) -> usize {
+        let mut state = self.local.lock_state();
+        let expiration_ms = state.config.producer_id_expiration_ms;
+        state.producers.expire(now_ms, expiration_ms)
+    }
+
+    /// Returns the highest producer id below `limit` in the producer state.
+    pub(crate) fn highest_id(&self, limit: ProducerId) -> Option<ProducerId> {
+        let state = self.local.lock_state();
+        let ids = state.producers.entries().keys().copied();
+        ids.filter(|id| *id < limit).max()
+    }
+
+    /// Starts verifying a transactional batch. Returns the guard to pass to the append once the
+    /// coordinator agrees, or `None` if the transaction is already open (P-70, P-74).
+    pub fn begin_verification(
+        &self,
+        request: &VerificationRequest,
+        now_ms: i64,
+    ) -> Option<VerificationGuard> {
+        self.local
+            .lock_state()
+            .producers
+            .begin_verification(request, now_ms)
+    }
+
+    /// Returns true if no marker has invalidated this guard from [`LogProducers::begin_verification`]
+    /// (P-74).
+    pub fn holds_guard(
+        &self,
+        producer_id: ProducerId,
+        epoch: ProducerEpoch,
+        guard: VerificationGuard,
+    ) -> bool {
+        let state = self.local.lock_state();
+        state.producers.holds_guard(producer_id, epoch, guard)
+    }
+
+    /// Cancels [`LogProducers::begin_verification`] after a permanent rejection by the coordinator.
+    pub fn end_verification(&self, producer_id: ProducerId, epoch: ProducerEpoch) {
+        let mut state = self.local.lock_state();
+        state.producers.end_verification(producer_id, epoch);
+    }
+
+    /// Returns true if a producer that has not expired has used a transaction on this partition.
+    pub fn has_transactions(&self) -> bool {
+        let state = self.local.lock_state();
+        let mut producers = state.producers.entries().values();
+        producers.any(|it| it.coordinator_epoch >= 0 || it.current_txn_first_offset >= 0)
+    }
+
+    /// Returns an offset from which the log has no transactional batch and no marker.
+    pub fn transactions_end(&self) -> Offset {
+        let state = self.local.lock_state();
+        state
+            .transactions_end
+            .unwrap_or(self.local.offsets.log_end())
+    }
+
+    /// Returns true if this producer's open transaction holds back the last stable offset.
+    pub fn is_awaited(&self, producer_id: ProducerId) -> bool {
+        let state = self.local.lock_state();
+        let entry = state.producers.entries().get(&producer_id);
+        entry.is_some_and(|it| it.current_txn_first_offset == self.local.offsets.view().last_stable)
+    }
+
+    /// Returns a summary of the open transactions.
+    pub fn open_transactions(&self) -> OpenTransactions {
+        self.local.lock_state().producers.open_transactions()
+    }
+
+    /// Returns the producers of the open imported transactions.
+    pub fn imported_transactions(&self) -> Vec<(ProducerId, ProducerEntry)> {
+        self.local.lock_state().producers.imported_transactions()
+    }
+
+    /// Returns the state of the producers before the batch at `offset`, which must be on the disk or
+    /// be the next one. Fails if the state lacks a transaction that a later marker aborts. Blocks.
+    pub fn checked_snapshot(&self, offset: Offset) -> Result<Bytes, LogError> {
+        let snapshot = self.snapshot_at(offset)?;
+        let state = producer_snapshot::decode(&snapshot).unwrap_or_default();
+        let is_lacking = |it: &AbortedTransaction| {
+            let known = state.entries().get(&it.producer_id);
+            (it.first_offset + 1..=it.last_offset).contains(&offset)
+                && known.is_none_or(|known| known.current_txn_first_offset != it.first_offset)
+        };
+        if self
+            .aborts
+            .aborted_transactions(offset, offset + 1)?
+            .iter()
+            .any(is_lacking)
+        {
+            let path = SegmentFile::ProducerSnapshot.path(&self.local.folder(), offset);
+            return Err(LogError::corrupt(
+                path,
+                "it lacks an open transaction".to_owned(),
+            ));
+        }
+        Ok(snapshot)
+    }
+
+    /// Replays the log if no snapshot was taken at `offset`.
+    pub(crate) fn snapshot_at(&self, offset: Offset) -> Result<Bytes, LogError> {
+        let _same_folder = self.local.files.hold_paths();
+        let folder = &self.local.folder();
+        let path = SegmentFile::ProducerSnapshot.path(folder, offset);
+        if let Some(bytes) = sys::read_if_exists(&path)?
+            && producer_snapshot::decode(&bytes).is_some()
+        {
+            return Ok(bytes.into());
+        }
+        let producers = replay::producers_before(folder, &self.local.extents(), offset)?;
+        Ok(producer_snapshot::encode(&producers))
+    }
+}
