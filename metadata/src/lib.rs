@@ -50,7 +50,7 @@ pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
 };
-pub use controller::undo::{Growth, SaferSettings, Undo, is_copy_of};
+pub use controller::undo::{CutMetadata, Growth, SaferSettings, Undo, is_copy_of};
 pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
 pub use directory::settings_marker::{SETTINGS_MARKER, has_settings_marker, set_settings_marker};

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{
-    AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, Growth, Image,
-    RequestError, SaferSettings, Undo,
+    AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, CutMetadata, Growth,
+    Image, RequestError, SaferSettings, Undo,
 };
 use strandline_node::exported_image::{self, ImageError, own_retention};
 use strandline_node::location;
@@ -175,9 +175,13 @@ pub(super) async fn compare(
         if is_current {
             return Ok(Changes::default());
         }
-        let node = (BrokerId(config.settings.node_id), own_retention(config));
+        let node_id = BrokerId(config.settings.node_id);
+        let in_cut = CutMetadata {
+            image: &newer,
+            taken_ms: cut.taken_ms,
+        };
         return Ok(Changes {
-            settings: SaferSettings::find(&own, (&newer, cut.taken_ms), node),
+            settings: SaferSettings::find(&own, &in_cut, node_id, own_retention(config)),
             grown: Growth::find(&own, &newer),
             has_cut: true,
             ..uncompared

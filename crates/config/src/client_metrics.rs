@@ -11,9 +11,14 @@ use crate::table::parse_overrides;
 pub(crate) const CLIENT_METRICS_SETTINGS: [Setting; 3] = [
     int("interval.ms", "300000")
         .between(100, 3_600_000)
+        .keeps_data()
         .doc("Time between two reports of a client, in ms."),
-    list("match", "").doc("Selects the clients. Each item is `KEY=REGULAR_EXPRESSION`."),
-    list("metrics", "").doc("Prefixes of the names of the metrics. `*` selects all."),
+    list("match", "")
+        .keeps_data()
+        .doc("Selects the clients. Each item is `KEY=REGULAR_EXPRESSION`."),
+    list("metrics", "")
+        .keeps_data()
+        .doc("Prefixes of the names of the metrics. `*` selects all."),
 ];
 
 /// The properties of a client that `match` can test.

@@ -1,8 +1,9 @@
-//! The definition of a setting: name, type, default and allowed values.
+//! The definition of a setting: name, type, default, allowed values, and whether a change removes data.
 //!
 //! Parsing, validation, DescribeConfigs, synonyms and the reference page all use this definition.
 //! Rules: D-34, D-35, D-36.
 
+use crate::data_removal::{DataRemoval, Removal};
 use crate::value::{ConfigType, Value, parse_typed};
 
 /// The default value of a setting.
@@ -78,12 +79,30 @@ pub struct Setting {
     pub dynamic: bool,
     /// The broker settings to inherit from, in Kafka's order (D-34). Only for topic settings.
     pub synonyms: &'static [Synonym],
+    /// The topic or group setting that inherits this one. Only for broker settings.
+    pub inherited_by: Option<&'static Setting>,
+    /// Which changes of the value can remove data.
+    pub data_removal: DataRemoval,
     /// Description for users, including the unit.
     pub doc: &'static str,
 }
 
-const fn setting(name: &'static str, config_type: ConfigType, default: DefaultValue) -> Setting {
-    Setting {
+/// A definition that does not yet say whether a change can remove data.
+///
+/// No table accepts it. It becomes a [`Setting`] through [`keeps_data`](Self::keeps_data),
+/// [`removes_data`](Self::removes_data), [`deadline`](Self::deadline) or
+/// [`default_of`](Self::default_of).
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SettingBuilder {
+    setting: Setting,
+}
+
+const fn setting(
+    name: &'static str,
+    config_type: ConfigType,
+    default: DefaultValue,
+) -> SettingBuilder {
+    let setting = Setting {
         name,
         config_type,
         default,
@@ -91,27 +110,30 @@ const fn setting(name: &'static str, config_type: ConfigType, default: DefaultVa
         allowed: Allowed::Any,
         dynamic: false,
         synonyms: &[],
+        inherited_by: None,
+        data_removal: DataRemoval::Never,
         doc: "",
-    }
+    };
+    SettingBuilder { setting }
 }
 
 /// Defines a BOOLEAN setting.
-pub(crate) const fn boolean(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn boolean(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::Boolean, DefaultValue::Text(default))
 }
 
 /// Defines an INT setting.
-pub(crate) const fn int(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn int(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::Int, DefaultValue::Text(default))
 }
 
 /// Defines a SHORT setting.
-pub(crate) const fn short(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn short(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::Short, DefaultValue::Text(default))
 }
 
 /// Defines a LONG setting.
-pub(crate) const fn long(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn long(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::Long, DefaultValue::Text(default))
 }
 
@@ -121,15 +143,13 @@ pub(crate) const fn fraction(
     default: &'static str,
     min: f64,
     max: f64,
-) -> Setting {
-    Setting {
-        allowed: Allowed::Fraction { min, max },
-        ..setting(name, ConfigType::Double, DefaultValue::Text(default))
-    }
+) -> SettingBuilder {
+    setting(name, ConfigType::Double, DefaultValue::Text(default))
+        .allow(Allowed::Fraction { min, max })
 }
 
 /// Defines a STRING setting.
-pub(crate) const fn string(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn string(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::String, DefaultValue::Text(default))
 }
 
@@ -138,20 +158,17 @@ pub(crate) const fn one_of(
     name: &'static str,
     default: &'static str,
     words: &'static [&'static str],
-) -> Setting {
-    Setting {
-        allowed: Allowed::OneOf(words),
-        ..string(name, default)
-    }
+) -> SettingBuilder {
+    string(name, default).allow(Allowed::OneOf(words))
 }
 
 /// Defines a LIST setting.
-pub(crate) const fn list(name: &'static str, default: &'static str) -> Setting {
+pub(crate) const fn list(name: &'static str, default: &'static str) -> SettingBuilder {
     setting(name, ConfigType::List, DefaultValue::Text(default))
 }
 
 /// Defines a setting without a default.
-pub(crate) const fn optional(name: &'static str, config_type: ConfigType) -> Setting {
+pub(crate) const fn optional(name: &'static str, config_type: ConfigType) -> SettingBuilder {
     setting(name, config_type, DefaultValue::Null)
 }
 
@@ -160,7 +177,7 @@ pub(crate) const fn derived(
     name: &'static str,
     config_type: ConfigType,
     how: &'static str,
-) -> Setting {
+) -> SettingBuilder {
     setting(name, config_type, DefaultValue::Derived(how))
 }
 
@@ -172,45 +189,132 @@ pub(crate) const fn same(name: &'static str) -> Synonym {
     }
 }
 
-impl Setting {
-    pub(crate) const fn at_least(mut self, min: i64) -> Self {
-        self.allowed = Allowed::Range { min, max: i64::MAX };
+impl Synonym {
+    /// Converts a value of the broker setting to the topic's unit. Leaves -1 (no limit) unchanged.
+    pub fn convert(self, text: &str) -> String {
+        match text.trim().parse::<i64>() {
+            Ok(number) if self.multiplier != 1 && number >= 0 => {
+                number.saturating_mul(self.multiplier).to_string()
+            }
+            _ => text.to_owned(),
+        }
+    }
+}
+
+impl SettingBuilder {
+    const fn allow(mut self, allowed: Allowed) -> Self {
+        self.setting.allowed = allowed;
         self
     }
 
-    pub(crate) const fn between(mut self, min: i64, max: i64) -> Self {
-        self.allowed = Allowed::Range { min, max };
-        self
+    pub(crate) const fn at_least(self, min: i64) -> Self {
+        self.allow(Allowed::Range { min, max: i64::MAX })
     }
 
-    pub(crate) const fn list_of(mut self, words: &'static [&'static str]) -> Self {
-        self.allowed = Allowed::ListOf(words);
-        self
+    pub(crate) const fn between(self, min: i64, max: i64) -> Self {
+        self.allow(Allowed::Range { min, max })
     }
 
-    pub(crate) const fn check(mut self, text: &'static str, accepts: fn(&str) -> bool) -> Self {
-        self.allowed = Allowed::Check(text, accepts);
-        self
+    pub(crate) const fn list_of(self, words: &'static [&'static str]) -> Self {
+        self.allow(Allowed::ListOf(words))
+    }
+
+    pub(crate) const fn check(self, text: &'static str, accepts: fn(&str) -> bool) -> Self {
+        self.allow(Allowed::Check(text, accepts))
     }
 
     pub(crate) const fn dynamic(mut self) -> Self {
-        self.dynamic = true;
+        self.setting.dynamic = true;
         self
     }
 
     pub(crate) const fn unlike_kafka(mut self, kafka_default: &'static str) -> Self {
-        self.kafka_default = Some(kafka_default);
+        self.setting.kafka_default = Some(kafka_default);
         self
     }
 
     pub(crate) const fn inherits(mut self, synonyms: &'static [Synonym]) -> Self {
-        self.synonyms = synonyms;
+        self.setting.synonyms = synonyms;
         self
+    }
+
+    /// Ends the definition of a setting whose changes remove no data.
+    pub(crate) const fn keeps_data(self) -> Setting {
+        self.build(DataRemoval::Never)
+    }
+
+    /// Ends the definition with the changes that can remove data.
+    pub(crate) const fn removes_data(self, removals: &'static [Removal]) -> Setting {
+        self.build(DataRemoval::When(removals))
+    }
+
+    /// Ends the definition of a [`DataRemoval::Deadline`].
+    pub(crate) const fn deadline(self, not_before: &'static str) -> Setting {
+        self.build(DataRemoval::Deadline { not_before })
+    }
+
+    /// Ends the definition of a broker setting that one of `heirs` inherits. That one says which changes
+    /// remove data.
+    pub(crate) const fn default_of(mut self, mut heirs: &'static [Setting]) -> Setting {
+        while let [heir, others @ ..] = heirs {
+            if heir.inherits_from(self.setting.name) {
+                self.setting.inherited_by = Some(heir);
+                return self.build(heir.data_removal.of_default());
+            }
+            heirs = others;
+        }
+        panic!("no setting in this table inherits the default")
+    }
+
+    const fn build(mut self, data_removal: DataRemoval) -> Setting {
+        self.setting.data_removal = data_removal;
+        self.setting
+    }
+}
+
+/// Fails the compilation if one of `heirs` inherits a setting in `defaults` that does not take its
+/// definition from that heir.
+pub(crate) const fn assert_defaults_follow(mut defaults: &[Setting], heirs: &[Setting]) {
+    while let [default, other_defaults @ ..] = defaults {
+        let mut unchecked = heirs;
+        while let [heir, other_heirs @ ..] = unchecked {
+            if heir.inherits_from(default.name) {
+                assert!(
+                    matches!(default.inherited_by, Some(own) if is_same(own.name, heir.name)),
+                    "end the row of an inherited default with default_of(), and inherit it only once"
+                );
+            }
+            unchecked = other_heirs;
+        }
+        defaults = other_defaults;
+    }
+}
+
+/// `==` is not available at compile time.
+const fn is_same(one: &str, other: &str) -> bool {
+    one.eq_ignore_ascii_case(other)
+}
+
+impl Setting {
+    const fn inherits_from(&self, name: &str) -> bool {
+        let mut synonyms = self.synonyms;
+        while let [synonym, others @ ..] = synonyms {
+            if is_same(synonym.name, name) {
+                return true;
+            }
+            synonyms = others;
+        }
+        false
     }
 
     pub(crate) const fn doc(mut self, doc: &'static str) -> Self {
         self.doc = doc;
         self
+    }
+
+    /// Returns the first broker setting that this one inherits. It has the same unit.
+    pub fn default_name(&self) -> Option<&'static str> {
+        self.synonyms.first().map(|synonym| synonym.name)
     }
 
     /// Returns `true` if the setting does not exist in Kafka.

@@ -20,6 +20,11 @@ use crate::table::parse_overrides;
 pub(crate) static GROUP_SETTINGS: LazyLock<Vec<Setting>> =
     LazyLock::new(|| [CONSUMER_OVERRIDES, SHARE_OVERRIDES].concat());
 
+/// Returns the settings that a group can have.
+pub fn group_settings() -> impl Iterator<Item = &'static Setting> {
+    GROUP_SETTINGS.iter()
+}
+
 /// Validates the overrides of a group against the broker's limits (D-43).
 pub fn validate_group(
     overrides: &BTreeMap<String, String>,

@@ -1,7 +1,7 @@
 //! Broker and topic settings, using Kafka's names.
 //!
 //! Each setting is defined once, as a [`Setting`]. The definition drives parsing, validation, typed
-//! values, DescribeConfigs and `docs/reference/configs.md`.
+//! values, DescribeConfigs and `docs/reference/configs.md`. It also says which changes remove data.
 //!
 //! - [`BrokerConfig::load`] merges the defaults, the file, the environment and the flags.
 //! - [`TopicConfig::resolve`] applies a topic's overrides on top.
@@ -15,6 +15,7 @@ mod broker;
 mod client;
 mod client_metrics;
 mod connection_limits;
+mod data_removal;
 mod def;
 mod describe;
 mod dynamic_security;
@@ -35,11 +36,11 @@ mod properties;
 mod providers;
 mod quorum;
 mod reference;
+mod registered_defaults;
 mod rules;
 mod safest;
 mod sasl;
 mod secrets;
-mod shared_defaults;
 mod sources;
 mod ssl;
 mod storage_class;
@@ -53,12 +54,13 @@ mod value;
 mod variables;
 
 pub use alter::validate_broker_dynamic;
-pub use broker::names::may_be_secret;
+pub use broker::names::{broker_setting, may_be_secret, settings_of};
 pub use broker::settings::BrokerSettings;
 pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
 pub use client::{ClientConfig, file::ClientFile};
 pub use client_metrics::{CLIENT_MATCH_KEYS, validate_client_metrics};
 pub use connection_limits::ConnectionLimits;
+pub use data_removal::{DataRemoval, Direction, Removal, RemovalKind};
 pub use def::{Allowed, DefaultValue, Scope, Setting, Synonym};
 pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_client_metrics,
@@ -67,7 +69,8 @@ pub use describe::{
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
 pub use group::share::{DEAD_LETTER_COPY, DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
 pub use group::share::{ShareGroupConfig, ShareGroupSettings};
-pub use group::{consumer::ConsumerGroupSettings, offset_reset::OffsetReset, validate_group};
+pub use group::{consumer::ConsumerGroupSettings, offset_reset::OffsetReset};
+pub use group::{group_settings, validate_group};
 pub use lake::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor};
 pub use listeners::{HostPort, Listener};
@@ -84,17 +87,9 @@ pub use ssl::SslSettings;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;
 pub use topic::cheap::CheapDefaults;
-pub use topic::{Overrides, TopicConfig, TopicKind};
+pub use topic::{Overrides, TopicConfig, TopicKind, topic_setting};
 pub use value::{
     CleanupPolicy, ClientAuth, CompressionType, ConfigType, LogLineFormat, OutagePolicy,
     ProduceCheck, ReplicationPath, Secret, Value,
 };
 pub use variables::environment_name;
-
-/// Returns all settings defined for a scope in table order.
-pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {
-    match scope {
-        Scope::Broker => broker::names::broker_settings().collect(),
-        Scope::Topic => topic::TOPIC_SETTINGS.iter().collect(),
-    }
-}

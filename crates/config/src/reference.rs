@@ -80,6 +80,7 @@ pub fn reference_markdown() -> String {
         CLIENT_METRICS,
         &CLIENT_METRICS_SETTINGS,
     );
+    removals(&mut page, &broker);
     differences(&mut page, &broker);
     refused(&mut page);
     unsupported(&mut page);
@@ -105,6 +106,16 @@ const GROUPS: &str = "Set these with `strandline configs set --group`. They appl
 Those of share groups need the feature `share.version`.";
 const CLIENT_METRICS: &str = "Set these with `kafka-client-metrics`. Like Kafka without a \
 telemetry plugin, the broker stores subscriptions but collects no metrics from clients.";
+const REMOVALS: &str = "
+## Changes that can remove data
+
+[`strandline apply`](../operations/apply.md#remove-data-or-access) makes these changes only with `--allow-removal`. -1 counts as the highest value.
+A broker setting that topics inherit has the same effect, except that no default deletes the records in the bucket by ending tiering.
+If the brokers' settings differ, [the safest applies](../operations/retention.md#retention-and-clocks).
+
+| Setting | Change | Effect |
+|---|---|---|
+";
 
 fn resources(page: &mut String, kind: &str, introduction: &str, settings: &[Setting]) {
     let _ = write!(page, "\n## {kind} settings\n\n{introduction}\n\n");
@@ -125,6 +136,23 @@ fn resources(page: &mut String, kind: &str, introduction: &str, settings: &[Sett
             names.join(", "),
             cell(setting.doc)
         );
+    }
+}
+
+fn removals(page: &mut String, broker: &[&Setting]) {
+    page.push_str(REMOVALS);
+    let own = broker
+        .iter()
+        .filter(|setting| setting.inherited_by.is_none());
+    let resources = TOPIC_SETTINGS.iter().chain(GROUP_SETTINGS.iter());
+    for setting in resources.chain(own.copied()) {
+        for removal in setting.data_removal.removals() {
+            let _ = writeln!(
+                page,
+                "| `{}` | {} | {} |",
+                setting.name, removal.direction, removal.effect
+            );
+        }
     }
 }
 

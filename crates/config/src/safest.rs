@@ -1,57 +1,67 @@
-//! Combines the brokers' defaults that remove data, so that one broker's file removes none. Rules: H-12.
+//! Combines the brokers' defaults that remove data, so that one broker's file removes none.
+//!
+//! Rules: H-2, H-12.
 
+use strandline_types::Retention;
+
+use crate::data_removal::DataRemoval;
+use crate::def::Setting;
 use crate::layers::Layers;
+use crate::topic::topic_setting;
 
-const POLICY: &str = "log.cleanup.policy";
-const OUTAGE_POLICY: &str = "strandline.tier.outage.policy";
-const MIN_LAG: &str = "log.cleaner.min.compaction.lag.ms";
-const MAX_LAG: &str = "log.cleaner.max.compaction.lag.ms";
-const TOMBSTONES: &str = "log.cleaner.delete.retention.ms";
-pub(crate) const UNDO_WINDOW: &str = "strandline.undo.window.ms";
-pub(crate) const OFFSETS: &str = "offsets.retention.minutes";
+/// Returns `true` if brokers register this broker setting by its name.
+pub(crate) fn is_registered(setting: &Setting) -> bool {
+    let in_retention_record = |heir| retention_limit(heir, Retention::UNLIMITED).is_some();
+    setting.data_removal != DataRemoval::Never
+        && !setting.inherited_by.is_some_and(in_retention_record)
+}
 
-pub(crate) const REGISTERED: [&str; 7] = [
-    POLICY,
-    OUTAGE_POLICY,
-    MIN_LAG,
-    MAX_LAG,
-    TOMBSTONES,
-    UNDO_WINDOW,
-    OFFSETS,
-];
+/// Returns the value that all brokers allow, if another broker makes it differ from `own`. The setting
+/// is a topic's, which inherits `own`, or a broker's.
+pub(crate) fn instead_of(setting: &Setting, own: &str, layers: &Layers) -> Option<String> {
+    if setting.data_removal == DataRemoval::Never {
+        return None;
+    }
+    let others = values_of_brokers(setting, layers);
+    if others.is_empty() {
+        return None;
+    }
+    let safer = |value: String, other: &String| setting.data_removal.safer(&value, other);
+    let mut safest = others.iter().fold(own.to_owned(), safer);
+    if let DataRemoval::Deadline { not_before } = setting.data_removal {
+        let delay = topic_setting(not_before)?;
+        let later = |value: String, other: &String| delay.data_removal.safer(&value, other);
+        safest = values_of_brokers(delay, layers).iter().fold(safest, later);
+    }
+    (safest != own).then_some(safest)
+}
 
-/// Returns the value of a broker setting that topics inherit, if another broker makes it differ from `own`.
-pub(crate) fn instead_of(name: &str, own: &str, layers: &Layers) -> Option<String> {
-    let values = layers.dynamic.broker_defaults.get(name)?;
-    let number = || own.trim().parse::<i64>().ok();
-    let other = |safest: i64| (Some(safest) != number()).then(|| safest.to_string());
-    match name {
-        MIN_LAG | TOMBSTONES => other(numbers(layers, name).fold(number()?, i64::max)),
-        MAX_LAG => {
-            let shortest = numbers(layers, name).fold(number()?, i64::min);
-            other(numbers(layers, MIN_LAG).fold(shortest, i64::max))
-        }
-        OUTAGE_POLICY => {
-            let is_refuse = |it: &str| it.trim().eq_ignore_ascii_case("refuse");
-            (!is_refuse(own) && values.iter().any(|it| is_refuse(it))).then(|| "refuse".to_owned())
-        }
-        POLICY => {
-            let is_shared = |item: &&str| values.iter().all(|it| items(it).any(|it| it == *item));
-            let shared: Vec<_> = items(own).filter(is_shared).collect();
-            (shared.len() < items(own).count()).then(|| shared.join(","))
-        }
+/// Returns the valid values that the brokers have registered. An older broker may register none.
+fn values_of_brokers(setting: &Setting, layers: &Layers) -> Vec<String> {
+    let longest = layers.dynamic.longest_retention;
+    if let Some(limit) = longest.and_then(|retention| retention_limit(setting, retention)) {
+        return vec![limit.to_string()];
+    }
+    let name = setting.default_name().unwrap_or(setting.name);
+    let registered = layers.dynamic.broker_defaults.get(name);
+    let values = registered.into_iter().flatten();
+    values
+        // An empty value stands for a computed default.
+        .map(|value| match value.is_empty() {
+            true => layers.derived.get(name).unwrap_or(value),
+            false => value,
+        })
+        .filter(|value| setting.parse(value).is_ok())
+        .cloned()
+        .collect()
+}
+
+/// Returns the part of `retention` that a topic setting names. Brokers register these two defaults in a
+/// record of their own, which needs a lower feature level.
+fn retention_limit(setting: &Setting, retention: Retention) -> Option<i64> {
+    match setting.name {
+        "retention.ms" => Some(retention.ms),
+        "retention.bytes" => Some(retention.bytes),
         _ => None,
     }
-}
-
-fn items(list: &str) -> impl Iterator<Item = &str> {
-    list.split(',').map(str::trim).filter(|it| !it.is_empty())
-}
-
-pub(crate) fn numbers(layers: &Layers, name: &str) -> impl Iterator<Item = i64> {
-    let values = layers.dynamic.broker_defaults.get(name);
-    values
-        .into_iter()
-        .flatten()
-        .filter_map(|it| it.parse().ok())
 }

@@ -24,7 +24,7 @@ use crate::record::{
 pub use growth::Growth;
 pub use keep::is_copy_of;
 pub(crate) use keep::keep;
-pub use rollback::SaferSettings;
+pub use rollback::{CutMetadata, SaferSettings};
 
 /// A table in an Iceberg catalogue has the name of its first topic, which another topic may have now.
 const ICEBERG: &str = "strandline.table.iceberg.enable";

@@ -15,11 +15,11 @@ pub(super) fn defaults(
 ) -> impl Iterator<Item = (BrokerId, Retention)> {
     cluster
         .brokers()
-        .filter_map(|it| Some((it.id, of_broker(configs, (it.id, it.retention?)))))
+        .filter_map(|broker| Some((broker.id, of_broker(configs, broker.id, broker.retention?))))
 }
 
 /// Applies the dynamic settings to the default in a broker's own file.
-pub(crate) fn of_broker(configs: &ConfigsImage, (id, own): (BrokerId, Retention)) -> Retention {
+pub(crate) fn of_broker(configs: &ConfigsImage, id: BrokerId, own: Retention) -> Retention {
     let shared = overridden(own, configs.default_broker(), "log.");
     overridden(shared, configs.broker(id), "log.")
 }

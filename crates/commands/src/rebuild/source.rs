@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, Secret};
-use strandline_metadata::{Image, Record, SaferSettings};
+use strandline_metadata::{CutMetadata, Image, Record, SaferSettings};
 use strandline_node::exported_image::{self, ImageError};
 use strandline_node::features;
 use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, RecoveryError, StoredObject};
@@ -71,11 +71,13 @@ pub(super) async fn read(
     let (image, _) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
     let image = access::with_newest(&image, &newest.image, config.settings.allows_without_acl)?;
     // H-1: the chains also have the records that only later settings have kept.
-    let node = (
-        BrokerId(config.settings.node_id),
-        exported_image::own_retention(config),
-    );
-    let safer = SaferSettings::find(&image, (&newest.image, newest.cut.taken_ms), node);
+    let newer = CutMetadata {
+        image: &newest.image,
+        taken_ms: newest.cut.taken_ms,
+    };
+    let node_id = BrokerId(config.settings.node_id);
+    let own_retention = exported_image::own_retention(config);
+    let safer = SaferSettings::find(&image, &newer, node_id, own_retention);
     let image = image.after(&Vec::from_iter(
         safer.iter().flat_map(|it| it.records(&image)),
     ))?;

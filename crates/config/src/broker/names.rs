@@ -6,32 +6,54 @@ use crate::broker::known::{KNOWN_TO_KAFKA, REMOVED_FROM_KAFKA};
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::settings::KAFKA_SETTINGS;
 use crate::broker::topic_defaults::TOPIC_DEFAULTS;
-use crate::def::Setting;
+use crate::def::{Scope, Setting, assert_defaults_follow};
 use crate::error::{ConfigError, Origin, quote};
-use crate::group::consumer::CONSUMER_GROUP_SETTINGS;
-use crate::group::share::SHARE_GROUP_SETTINGS;
+use crate::group::consumer::{CONSUMER_GROUP_SETTINGS, CONSUMER_OVERRIDES};
+use crate::group::share::{SHARE_GROUP_SETTINGS, SHARE_OVERRIDES};
 use crate::listener_overrides::listener_override;
 use crate::nearest::nearest;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
 use crate::strandline::STRANDLINE_SETTINGS;
-use crate::topic::topic_setting;
+use crate::topic::{TOPIC_SETTINGS, topic_setting};
+
+const BROKER_TABLES: &[&[Setting]] = &[
+    KAFKA_SETTINGS,
+    CONSUMER_GROUP_SETTINGS,
+    SHARE_GROUP_SETTINGS,
+    SSL_SETTINGS,
+    SASL_SETTINGS,
+    TOPIC_DEFAULTS,
+    NO_EFFECT,
+    STRANDLINE_SETTINGS,
+];
+
+// A default cannot disagree with the setting that inherits it about the removal of data.
+const _: () = {
+    let mut tables = BROKER_TABLES;
+    while let [defaults, others @ ..] = tables {
+        assert_defaults_follow(defaults, TOPIC_SETTINGS);
+        assert_defaults_follow(defaults, CONSUMER_OVERRIDES);
+        assert_defaults_follow(defaults, SHARE_OVERRIDES);
+        tables = others;
+    }
+};
+
+/// Returns all settings defined for a scope in table order.
+pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {
+    match scope {
+        Scope::Broker => broker_settings().collect(),
+        Scope::Topic => TOPIC_SETTINGS.iter().collect(),
+    }
+}
 
 /// Returns all supported broker settings.
 pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
-    KAFKA_SETTINGS
-        .iter()
-        .chain(CONSUMER_GROUP_SETTINGS)
-        .chain(SHARE_GROUP_SETTINGS)
-        .chain(SSL_SETTINGS)
-        .chain(SASL_SETTINGS)
-        .chain(TOPIC_DEFAULTS)
-        .chain(NO_EFFECT)
-        .chain(STRANDLINE_SETTINGS)
+    BROKER_TABLES.iter().copied().flatten()
 }
 
 /// Looks up a broker setting by its exact name.
-pub(crate) fn broker_setting(name: &str) -> Option<&'static Setting> {
+pub fn broker_setting(name: &str) -> Option<&'static Setting> {
     broker_settings().find(|setting| setting.name == name)
 }
 

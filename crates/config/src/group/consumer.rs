@@ -13,33 +13,33 @@ settings! {
     pub struct ConsumerGroupSettings from CONSUMER_GROUP_SETTINGS;
 
     "How long a member of a consumer group may send no heartbeat before it is removed, in ms."
-    session_timeout_ms: i32 = int("group.consumer.session.timeout.ms", "45000").at_least(1);
+    session_timeout_ms: i32 = int("group.consumer.session.timeout.ms", "45000").at_least(1).default_of(CONSUMER_OVERRIDES);
     "Minimum session timeout of a consumer group, in ms."
-    min_session_timeout_ms: i32 = int("group.consumer.min.session.timeout.ms", "45000").at_least(1);
+    min_session_timeout_ms: i32 = int("group.consumer.min.session.timeout.ms", "45000").at_least(1).keeps_data();
     "Maximum session timeout of a consumer group, in ms."
-    max_session_timeout_ms: i32 = int("group.consumer.max.session.timeout.ms", "60000").at_least(1);
+    max_session_timeout_ms: i32 = int("group.consumer.max.session.timeout.ms", "60000").at_least(1).keeps_data();
     "Time between the heartbeats of a member of a consumer group, in ms. A member learns of a new assignment at its next heartbeat."
-    heartbeat_interval_ms: i32 = int("group.consumer.heartbeat.interval.ms", "5000").at_least(1);
+    heartbeat_interval_ms: i32 = int("group.consumer.heartbeat.interval.ms", "5000").at_least(1).default_of(CONSUMER_OVERRIDES);
     "Minimum heartbeat interval of a consumer group, in ms."
-    min_heartbeat_interval_ms: i32 = int("group.consumer.min.heartbeat.interval.ms", "5000").at_least(1);
+    min_heartbeat_interval_ms: i32 = int("group.consumer.min.heartbeat.interval.ms", "5000").at_least(1).keeps_data();
     "Maximum heartbeat interval of a consumer group, in ms."
-    max_heartbeat_interval_ms: i32 = int("group.consumer.max.heartbeat.interval.ms", "15000").at_least(1);
+    max_heartbeat_interval_ms: i32 = int("group.consumer.max.heartbeat.interval.ms", "15000").at_least(1).keeps_data();
     "Minimum time between two assignments of a consumer group, in ms. Changes within that time share one assignment."
-    assignment_interval_ms: i32 = int("group.consumer.assignment.interval.ms", "1000").at_least(0).dynamic();
+    assignment_interval_ms: i32 = int("group.consumer.assignment.interval.ms", "1000").at_least(0).dynamic().default_of(CONSUMER_OVERRIDES);
     "Minimum assignment interval of a consumer group, in ms."
-    min_assignment_interval_ms: i32 = int("group.consumer.min.assignment.interval.ms", "0").at_least(0);
+    min_assignment_interval_ms: i32 = int("group.consumer.min.assignment.interval.ms", "0").at_least(0).keeps_data();
     "Maximum assignment interval of a consumer group, in ms."
-    max_assignment_interval_ms: i32 = int("group.consumer.max.assignment.interval.ms", "15000").at_least(0);
+    max_assignment_interval_ms: i32 = int("group.consumer.max.assignment.interval.ms", "15000").at_least(0).keeps_data();
     "Maximum number of members in a consumer group."
-    max_size: i32 = int("group.consumer.max.size", "2147483647").at_least(1);
+    max_size: i32 = int("group.consumer.max.size", "2147483647").at_least(1).keeps_data();
     "The assignors that members can choose with `group.remote.assignor`. The first one is the default."
-    assignors: Vec<String> = list("group.consumer.assignors", "uniform,range").check("LIST of uniform, range, not empty", is_assignor_list);
+    assignors: Vec<String> = list("group.consumer.assignors", "uniform,range").check("LIST of uniform, range, not empty", is_assignor_list).keeps_data();
     "Which conversions are allowed while a group has members. `upgrade` turns a classic group into a consumer group, and `downgrade` turns it back."
-    migration_policy: String = one_of("group.consumer.migration.policy", "bidirectional", &["bidirectional", "upgrade", "downgrade", "disabled"]);
+    migration_policy: String = one_of("group.consumer.migration.policy", "bidirectional", &["bidirectional", "upgrade", "downgrade", "disabled"]).keeps_data();
     "How often the regular expression of a subscription is matched again without a reason, in ms. A new topic or a change of the ACLs always causes a new match."
-    regex_refresh_interval_ms: i32 = int("group.consumer.regex.refresh.interval.ms", "600000").at_least(10_000);
+    regex_refresh_interval_ms: i32 = int("group.consumer.regex.refresh.interval.ms", "600000").at_least(10_000).keeps_data();
     "The group protocols that clients may use. Without `consumer`, the broker refuses `group.protocol=consumer`. `share` and `streams` have no effect."
-    rebalance_protocols: Vec<String> = list("group.coordinator.rebalance.protocols", "classic,consumer,streams").check("LIST of classic, consumer, share, streams, with classic", is_protocol_list);
+    rebalance_protocols: Vec<String> = list("group.coordinator.rebalance.protocols", "classic,consumer,streams").check("LIST of classic, consumer, share, streams, with classic", is_protocol_list).keeps_data();
 }
 
 fn is_protocol_list(text: &str) -> bool {
@@ -64,21 +64,25 @@ fn short_name(assignor: &str) -> &str {
 }
 
 /// The settings of one group. The first ones have the order of [`ConsumerGroupSettings::limits`].
-pub(super) const CONSUMER_OVERRIDES: &[Setting] = &[
+pub(crate) const CONSUMER_OVERRIDES: &[Setting] = &[
     int("consumer.session.timeout.ms", "45000")
         .at_least(1)
         .inherits(&[same("group.consumer.session.timeout.ms")])
+        .keeps_data()
         .doc("Session timeout of the group's members, in ms."),
     int("consumer.heartbeat.interval.ms", "5000")
         .at_least(1)
         .inherits(&[same("group.consumer.heartbeat.interval.ms")])
+        .keeps_data()
         .doc("Heartbeat interval of the group's members, in ms."),
     int("consumer.assignment.interval.ms", "1000")
         .at_least(0)
         .inherits(&[same("group.consumer.assignment.interval.ms")])
+        .keeps_data()
         .doc("Minimum time between two assignments of the group, in ms."),
     boolean("consumer.assignor.offload.enable", "true")
         .inherits(&[same("group.consumer.assignor.offload.enable")])
+        .keeps_data()
         .doc("Has no effect. Strandline does not have this thread pool."),
 ];
 

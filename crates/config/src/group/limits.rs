@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::def::Setting;
+use crate::def::{Allowed, Setting};
 use crate::error::{ConfigError, conflict};
 
 /// The broker's limits for one type of group.
@@ -30,7 +30,10 @@ impl<const N: usize> Limits<N> {
     pub(super) fn narrowed(&self) -> Vec<Setting> {
         let mut settings = self.settings.to_vec();
         for (setting, (_, limits)) in settings.iter_mut().zip(&self.bounded) {
-            *setting = setting.between((*limits.start()).into(), (*limits.end()).into());
+            setting.allowed = Allowed::Range {
+                min: (*limits.start()).into(),
+                max: (*limits.end()).into(),
+            };
         }
         settings
     }

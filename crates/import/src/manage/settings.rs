@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strandline_config::TopicConfig;
+use strandline_config::{RemovalKind, TopicConfig, topic_setting};
 use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 pub(super) type Settings = BTreeMap<String, String>;
@@ -93,10 +93,12 @@ fn translate(name: &str, value: &mut String) -> bool {
 /// Returns the values that the source has changed, unless they would expire records here. An
 /// operator may shorten the source's retention because the copy has the history.
 pub(super) fn to_follow(before: &Settings, now: &Settings, own: &Settings) -> Settings {
-    let expires = |name: &str, value: &str| match (name, own.get(name)) {
-        ("retention.ms" | "retention.bytes", own) => own.is_none_or(|it| limit(value) < limit(it)),
-        (POLICY, Some(own)) => value.contains("delete") && !own.contains("delete"),
-        _ => false,
+    let expires = |name: &str, value: &str| {
+        let current = own.get(name).map(String::as_str);
+        topic_setting(name).is_some_and(|setting| {
+            let mut removals = setting.data_removal.of_change(current, Some(value));
+            removals.any(|removal| removal.kind == RemovalKind::Expiry)
+        })
     };
     let changed = now
         .iter()

@@ -51,7 +51,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
     ("replication", &["types"]),
     ("partition", &["types", "replication"]),
     ("balancer", &["types", "replication"]),
-    ("metadata", &["types", "env", "peer", "replication"]),
+    (
+        "metadata",
+        &["types", "env", "config", "peer", "replication"],
+    ),
     (
         "net",
         &[

@@ -1,5 +1,7 @@
 //! Tests of the undo window, from the request to the image.
 
+use strandline_config::testing::removing_changes;
+use strandline_config::{RemovalKind, Scope, settings_of};
 use strandline_types::{BrokerId, Retention, TopicName};
 use uuid::Uuid;
 
@@ -7,11 +9,17 @@ use super::*;
 use crate::controller::{ConfigValidator, ReplicaRules};
 use crate::image::{ConfigMap, ConfigsImage};
 use crate::record::{
-    BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, METADATA_VERSION,
-    RegisterBrokerRecord, RemoveTopicRecord, UndoWindow, decode_records, encode_records,
+    BrokerDefaultsRecord, BrokerRetentionRecord, BucketRecord, FeatureLevelRecord,
+    METADATA_VERSION, RegisterBrokerRecord, RemoveTopicRecord, UndoWindow, decode_records,
+    encode_records,
 };
 
 const ID: TopicId = TopicId(Uuid::from_u128(7 << 64));
+const NODE: BrokerId = BrokerId(1);
+const NODE_RETENTION: Retention = Retention {
+    ms: 1000,
+    bytes: -1,
+};
 
 #[derive(Debug)]
 struct WithWindow;
@@ -243,23 +251,26 @@ fn a_rewind_applies_to_older_progress_until_its_topic_is_purged() {
     );
 }
 
+fn newest(image: &Image) -> CutMetadata<'_> {
+    CutMetadata {
+        image,
+        taken_ms: i64::MAX,
+    }
+}
+
 // H-1
 #[test]
 fn older_metadata_keeps_what_newer_metadata_has_kept() {
     let with =
         |image: &Image, ms: &str| change(image, vec![set("t", "retention.ms", ms.to_owned())]);
-    let node = (
-        BrokerId(1),
-        Retention {
-            ms: 1000,
-            bytes: -1,
-        },
-    );
     let merged = |older: &Image, newer: &Image| {
-        let found = SaferSettings::find(older, (newer, i64::MAX), node).pop()?;
+        let found = SaferSettings::find(older, &newest(newer), NODE, NODE_RETENTION).pop()?;
         let image = older.after(&found.records(older)).unwrap();
         assert!(image.undo().hold(ID).is_none());
-        assert_eq!(SaferSettings::find(&image, (newer, i64::MAX), node), []);
+        assert_eq!(
+            SaferSettings::find(&image, &newest(newer), NODE, NODE_RETENTION),
+            []
+        );
         image.configs().topic("t")?["retention.ms"].parse().ok()
     };
     let first = cluster(3);
@@ -274,4 +285,121 @@ fn older_metadata_keeps_what_newer_metadata_has_kept() {
     assert_eq!(merged(&lowered, &restored), Some(1000));
     let purged = undo(&lowered, Undo::Purge(vec![UndoKey::Retention(ID)])).unwrap();
     assert_eq!(merged(&lowered, &purged), None);
+}
+
+/// Returns the settings that `older` needs to keep what `newer` keeps, and checks that they suffice.
+fn corrections(older: &Image, newer: &Image) -> ConfigMap {
+    let Some(found) = SaferSettings::find(older, &newest(newer), NODE, NODE_RETENTION).pop() else {
+        return ConfigMap::new();
+    };
+    let corrected = older.after(&found.records(older)).unwrap();
+    assert_eq!(
+        SaferSettings::find(&corrected, &newest(newer), NODE, NODE_RETENTION),
+        []
+    );
+    let settings = ConfigMap::from_iter(found.settings.iter().cloned());
+    assert_eq!(settings.len(), found.settings.len(), "{found:?}");
+    settings
+}
+
+/// Returns a cluster with `record`, in which the topic `t` is exposed to this kind of removal.
+fn exposed_to(kind: RemovalKind, record: Record) -> Image {
+    let needed = match kind {
+        RemovalKind::Compaction => vec![set("t", POLICY, "compact".to_owned())],
+        RemovalKind::EndOfTiering => vec![
+            set("t", "remote.storage.enable", "false".to_owned()),
+            set("t", "remote.log.delete.on.disable", "true".to_owned()),
+        ],
+        _ => Vec::new(),
+    };
+    let exposed = cluster(3).after(&needed).unwrap();
+    exposed.after(&[record]).unwrap()
+}
+
+fn cluster_default(name: &str, value: &str) -> Record {
+    Record::Config(ConfigRecord {
+        resource: ConfigResource::default_broker(),
+        name: name.to_owned(),
+        value: Some(value.to_owned()),
+    })
+}
+
+fn file_default(name: &str, value: &str) -> Record {
+    Record::BrokerDefaults(Box::new(BrokerDefaultsRecord {
+        broker_id: BrokerId(2),
+        defaults: vec![(name.to_owned(), value.to_owned())],
+    }))
+}
+
+// H-1
+#[test]
+fn older_metadata_takes_back_every_defined_removal() {
+    let changes = removing_changes(settings_of(Scope::Topic));
+    assert!(!changes.is_empty());
+    for change in changes {
+        let name = change.setting.name;
+        let image = |value: &str| exposed_to(change.removal.kind, set("t", name, value.to_owned()));
+        let safe = image(&change.safe);
+        let lossy = image(&change.lossy);
+        let found = corrections(&lossy, &safe);
+        match change.removal.kind {
+            RemovalKind::EndOfOutput => assert!(found.is_empty(), "{change}"),
+            // The policy `delete` stays, but loses its limits.
+            RemovalKind::Expiry if name == POLICY => {
+                assert_eq!(found["retention.ms"], "-1", "{change}")
+            }
+            _ => assert_eq!(found[name], change.safe, "{change}"),
+        }
+        if change.is_one_way() {
+            assert!(corrections(&safe, &lossy).is_empty(), "{change}");
+        }
+    }
+}
+
+// H-1
+#[test]
+fn older_metadata_takes_back_the_removals_of_inherited_defaults() {
+    for change in removing_changes(settings_of(Scope::Topic)) {
+        let name = change.setting.name;
+        let Some(default) = change.setting.default_name() else {
+            continue;
+        };
+        // A default neither ends tiering nor compacts a tiered topic.
+        if change.removal.kind == RemovalKind::EndOfTiering || name == POLICY {
+            continue;
+        }
+        let mut sources: Vec<fn(&str, &str) -> Record> = vec![cluster_default];
+        // The node's own file gives the default retention.
+        if !name.starts_with("retention.") {
+            sources.push(file_default);
+        }
+        for source in sources {
+            let safe = exposed_to(change.removal.kind, source(default, &change.safe));
+            let lossy = exposed_to(change.removal.kind, source(default, &change.lossy));
+            assert_eq!(corrections(&lossy, &safe)[name], change.safe, "{change}");
+            assert!(corrections(&safe, &lossy).is_empty(), "{change}");
+        }
+    }
+}
+
+#[test]
+fn a_longer_minimum_lag_takes_the_maximum_along_only_if_it_must() {
+    let lags = |min: &str, max: &str| {
+        let records = [
+            set("t", POLICY, "compact".to_owned()),
+            set("t", "min.compaction.lag.ms", min.to_owned()),
+            set("t", "max.compaction.lag.ms", max.to_owned()),
+        ];
+        cluster(3).after(&records).unwrap()
+    };
+    let older = lags("0", "50");
+    let max_after = |newer| corrections(&older, &newer).remove("max.compaction.lag.ms");
+    assert_eq!(max_after(lags("50", "90")), None);
+    assert_eq!(max_after(lags("60", "90")).as_deref(), Some("90"));
+}
+
+#[test]
+fn a_topic_without_compaction_needs_no_later_compaction_settings() {
+    let newer = cluster(3).after(&[cluster_default("log.cleaner.min.compaction.lag.ms", "5")]);
+    assert!(corrections(&cluster(3), &newer.unwrap()).is_empty());
 }

@@ -14,7 +14,7 @@ use strandline_wire::messages::{
     DescribeConfigsRequest, ListConfigResourcesRequest, ListPartitionReassignmentsRequest,
 };
 
-use crate::admin::apply::removal::in_ms;
+use crate::admin::apply::removal::in_topic_unit;
 use crate::admin::apply::state::{Described, Live, LiveTopic, Section, Setting, Wanted};
 
 const RESOURCES_PER_REQUEST: usize = 100;
@@ -214,7 +214,7 @@ fn setting(Kind(_, _, own): Kind, it: &DescribeConfigsResourceResult) -> Option<
             it.value.as_ref()?.to_string()
         },
         is_own: it.config_source == own && !is_secret,
-        inherited: others.find_map(|it| Some(in_ms(&it.name, it.value.as_ref()?))),
+        inherited: others.find_map(|it| Some(in_topic_unit(&it.name, it.value.as_ref()?))),
         is_text: it.config_type == STRING,
     };
     Some((it.name.to_string(), setting))

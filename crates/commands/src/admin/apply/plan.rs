@@ -93,7 +93,9 @@ impl<'a> Plan<'a> {
                 Request::Configure(Resource::Group(name)),
                 *line,
                 values,
-                &|it| removal::of_setting(&it.name, it.old.as_deref(), it.new.as_deref()),
+                &|change| {
+                    removal::of_group(&change.name, change.old.as_deref(), change.new.as_deref())
+                },
             );
         }
         for (entity, (limits, line)) in &wanted.quotas {
@@ -215,12 +217,11 @@ impl<'a> Plan<'a> {
             }
             _ => {}
         }
-        let removes = |it: &Difference| {
-            let inherited = live
-                .settings
-                .get(&it.name)
-                .and_then(|it| it.inherited.as_deref());
-            removal::of_setting(&it.name, it.old.as_deref(), it.new.as_deref().or(inherited))
+        let removes = |change: &Difference| {
+            let setting = live.settings.get(&change.name);
+            let inherited = setting.and_then(|setting| setting.inherited.as_deref());
+            let new = change.new.as_deref().or(inherited);
+            removal::of_topic(&change.name, change.old.as_deref(), new)
         };
         self.change(
             Request::Configure(Resource::Topic(name)),

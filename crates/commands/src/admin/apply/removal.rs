@@ -1,104 +1,77 @@
 //! Decides whether a change can remove data or access. An unknown value counts as the worst one.
 
+use strandline_config::{Direction, Setting, broker_setting, group_settings, topic_setting};
 use strandline_types::{Acl, PatternType, Permission};
 
-use crate::admin::apply::state::{Live, Wanted};
+use crate::admin::apply::state::{Described, Live, Wanted};
 
-/// Says what the change of a setting, or of its default for the cluster, can remove.
-pub(super) fn of_setting(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
-    let has = |text: &str, word: &str| {
-        text.split(',')
-            .any(|it| it.trim().eq_ignore_ascii_case(word))
-    };
-    let gains = |word| new.is_none_or(|it| has(it, word)) && !old.is_some_and(|it| has(it, word));
-    // -1 means no limit.
-    let limit = |text: Option<&str>| {
-        text?
-            .parse::<i64>()
-            .ok()
-            .map(|it| if it == -1 { i64::MAX } else { it })
-    };
-    let falls = limit(new).unwrap_or(i64::MIN) < limit(old).unwrap_or(i64::MAX);
-    Some(
-        match name
-            .trim_start_matches("log.")
-            .trim_start_matches("cleaner.")
-        {
-            "retention.ms" | "retention.bytes" if falls => "removes older records",
-            "cleanup.policy" if gains("compact") => "removes the older values of each key",
-            "cleanup.policy" if gains("delete") => "lets the retention remove records",
-            "delete.retention.ms" | "min.compaction.lag.ms" if falls => {
-                "lets compaction remove records sooner"
-            }
-            "remote.storage.enable" | "strandline.remote.storage.enable" if gains("false") => {
-                "can remove the records in the bucket"
-            }
-            "remote.log.delete.on.disable" if new.is_some() && gains("true") => {
-                "can remove the records in the bucket"
-            }
-            "strandline.table.retention.ms" | "strandline.table.iceberg.snapshot.retention.ms"
-                if falls =>
-            {
-                "removes older files of the table"
-            }
-            "strandline.table.format" if gains("none") => {
-                "lets records expire or be compacted without their rows"
-            }
-            "strandline.table.iceberg.enable" if gains("false") => {
-                "lets the Iceberg table lose its files"
-            }
-            "strandline.table.iceberg.name"
-                if old.unwrap_or_default() != new.unwrap_or_default() =>
-            {
-                "drops the former Iceberg table, with its snapshots and grants"
-            }
-            "strandline.undo.window.ms" if falls => "purges deleted records sooner",
-            "strandline.tier.outage.policy" if gains("drop") => {
-                "drops records during an outage of the store"
-            }
-            "unclean.leader.election.enable" if gains("true") => "lets an election lose records",
-            "max.connections" | "max.connections.per.ip" | "max.connection.creation.rate"
-                if new.is_some() && falls =>
-            {
-                "can lock clients out"
-            }
-            "max.connections.per.ip.overrides" if old != new => "can lock clients out",
-            "errors.deadletterqueue.topic.name"
-                if new.is_none_or(str::is_empty) && old.is_some_and(|it| !it.is_empty()) =>
-            {
-                "discards failed records"
-            }
-            "errors.deadletterqueue.group.enable" | "errors.deadletterqueue.copy.record.enable"
-                if gains("false") =>
-            {
-                "can discard failed records"
-            }
-            _ => return None,
-        },
-    )
+/// Says what the change of a topic's setting can remove. `new` is `None` if the topic returns to a default
+/// that the cluster has not described.
+pub(super) fn of_topic(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
+    of_override(topic_setting(name)?, old, new)
 }
 
-/// Like [`of_setting`]. Without a default for the cluster, each broker's own file applies.
+/// Like [`of_topic`], for a group's setting.
+pub(super) fn of_group(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
+    let setting = group_settings().find(|setting| setting.name == name)?;
+    of_override(setting, old, new)
+}
+
+/// Says what the change of a default for the cluster can remove. Without one, each broker's own file applies.
 pub(super) fn of_default(live: &Live, name: &str, new: Option<&str>) -> Option<&'static str> {
+    let setting = broker_setting(name)?;
+    let new = new.map(|value| in_topic_unit(name, value));
+    let removes = |old: Option<String>| {
+        of_data(setting, old.as_deref(), new.as_deref())
+            .or_else(|| of_connections(name, old.as_deref(), new.as_deref()))
+    };
     if live.brokers.is_empty() {
-        return of_setting(name, None, new);
+        return removes(None);
     }
-    live.brokers.iter().find_map(|broker| {
-        let names = [".ms", ".minutes", ".hours"].map(|unit| name.replace(".ms", unit));
-        let old = names
-            .iter()
-            .find_map(|it| Some(in_ms(it, &broker.get(it)?.value)));
-        of_setting(name, old.as_deref(), new)
-    })
+    let mut brokers = live.brokers.iter();
+    brokers.find_map(|broker| removes(value_on(broker, setting)))
 }
 
-/// Converts the value of a setting in minutes or hours, and leaves any other.
-pub(super) fn in_ms(name: &str, value: &str) -> String {
-    match (name.rsplit('.').next(), value.parse::<i64>()) {
-        (Some("minutes"), Ok(count)) => count.saturating_mul(60_000).max(-1).to_string(),
-        (Some("hours"), Ok(count)) => count.saturating_mul(3_600_000).max(-1).to_string(),
-        _ => value.to_owned(),
+/// Converts the value of a broker setting to the unit of the topic setting that inherits it.
+pub(super) fn in_topic_unit(name: &str, value: &str) -> String {
+    let heir = broker_setting(name).and_then(|setting| setting.inherited_by);
+    let synonym = heir.and_then(|heir| heir.synonyms.iter().find(|synonym| synonym.name == name));
+    synonym.map_or_else(|| value.to_owned(), |synonym| synonym.convert(value))
+}
+
+/// Returns the value that applies on a broker. It may come from a synonym with another unit.
+fn value_on(broker: &Described, setting: &Setting) -> Option<String> {
+    match setting.inherited_by {
+        Some(heir) => heir
+            .synonyms
+            .iter()
+            .find_map(|synonym| Some(synonym.convert(&broker.get(synonym.name)?.value))),
+        None => Some(broker.get(setting.name)?.value.clone()),
     }
+}
+
+fn of_override(setting: &Setting, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
+    // No broker can replace the built-in default of a setting that inherits none.
+    let default = setting
+        .default_text()
+        .filter(|_| setting.synonyms.is_empty());
+    of_data(setting, old.or(default), new.or(default))
+}
+
+fn of_data(setting: &Setting, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
+    Some(setting.data_removal.of_change(old, new).next()?.effect)
+}
+
+/// Says what access the change of a limit of connections can remove.
+fn of_connections(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
+    let locks_out = match name {
+        "max.connections" | "max.connections.per.ip" | "max.connection.creation.rate" => {
+            new.is_some() && Direction::Falls.matches(old, new)
+        }
+        "max.connections.per.ip.overrides" => old != new,
+        _ => false,
+    };
+    locks_out.then_some("can lock clients out")
 }
 
 /// Says what access a new ACL can remove.
@@ -136,3 +109,6 @@ fn covers(
             PatternType::Prefixed => narrow.name.starts_with(&wide.name),
         }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,46 @@
+//! The defaults that a broker shares with the others, because they remove data. Rules: H-12.
+
+use crate::broker::BrokerConfig;
+use crate::broker::names::{broker_setting, broker_settings};
+use crate::def::{DefaultValue, Setting};
+use crate::safest;
+
+impl BrokerConfig {
+    /// Returns the static values that the broker registers in the metadata.
+    pub fn own_defaults(&self) -> Vec<(String, String)> {
+        let own = |setting: &Setting| {
+            let is_computed = matches!(setting.default, DefaultValue::Derived(_))
+                && !self.layers.given.contains_key(setting.name);
+            let value = match is_computed {
+                // Such a default depends on the cluster, which a starting broker may not know yet.
+                true => String::new(),
+                false => self.layers.static_text(setting.name),
+            };
+            (setting.name.to_owned(), value)
+        };
+        let registered = broker_settings().filter(|setting| safest::is_registered(setting));
+        registered.map(own).collect()
+    }
+
+    /// Returns the longest `strandline.undo.window.ms` of all brokers.
+    pub fn undo_window_ms(&self) -> i64 {
+        self.safest_number("strandline.undo.window.ms", self.strandline.undo_window_ms)
+    }
+
+    /// Returns the longest `offsets.retention.minutes` of all brokers, in ms.
+    pub fn offsets_retention_ms(&self) -> i64 {
+        let own = self.settings.offsets_retention_minutes.into();
+        self.safest_number("offsets.retention.minutes", own)
+            .saturating_mul(60_000)
+    }
+
+    fn safest_number(&self, name: &str, own: i64) -> i64 {
+        broker_setting(name)
+            .and_then(|setting| safest::instead_of(setting, &own.to_string(), &self.layers))
+            .and_then(|other| other.parse().ok())
+            .unwrap_or(own)
+    }
+}
+
+#[cfg(test)]
+mod tests;
