@@ -165,7 +165,7 @@ fn serve(choice: Choice) -> Result<ExitCode, ServerError> {
             tracing::warn!("this empty node will stop if its cluster is new: {objection}");
         }
         match server::run(choice.loaded().config.clone()) {
-            Err(ServerError::OtherMeaning) => {
+            Err(ServerError::OtherSemantics) => {
                 tracing::info!(
                     "reading the settings again, with the cluster's strandline.settings.version"
                 );

@@ -343,7 +343,7 @@ async fn bind_to(
         address: address.to_string(),
         source,
     };
-    let listener = strandline_net::bind(address, config.meaning)
+    let listener = strandline_net::bind(address, config.semantics)
         .await
         .map_err(fault)?;
     let bound = listener.local_addr().map_err(fault)?;
@@ -360,7 +360,7 @@ async fn bind_controller(config: &BrokerConfig) -> Result<Option<TcpListener>, S
 async fn bind(config: &BrokerConfig) -> Result<Vec<BoundListener>, ServerError> {
     let mut out = Vec::new();
     for listener in &config.listeners {
-        let bound = BoundListener::bind(listener, config.meaning).await;
+        let bound = BoundListener::bind(listener, config.semantics).await;
         out.push(bound.map_err(|source| ServerError::Listen {
             address: listener.address.to_string(),
             source,

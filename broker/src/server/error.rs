@@ -114,7 +114,7 @@ pub(crate) enum ServerError {
     MustRebuild(Option<String>),
     /// The node starts again, and reads its settings with the other meaning.
     #[error("the cluster has another strandline.settings.version")]
-    OtherMeaning,
+    OtherSemantics,
     #[error("metadata.log.dir and log.dirs name the same directory, {}: give the metadata a directory of its own", .0.display())]
     SharedDirectory(PathBuf),
     #[error("cannot rebuild the cluster from the bucket (strandline.instance.disks.enable): {0}")]

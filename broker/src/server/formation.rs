@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use strandline_bucket::Bucket;
-use strandline_config::{BrokerConfig, Meaning};
+use strandline_config::{BrokerConfig, Semantics};
 use strandline_env::Clock;
 use strandline_metadata::{
     FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
@@ -173,7 +173,7 @@ impl Gate {
     pub(super) async fn abort_error(&self) -> ServerError {
         match self.state.lock().await.last.clone() {
             Some(Verdict::Rebuild(id)) => ServerError::MustRebuild(Some(id)),
-            None | Some(Verdict::Form | Verdict::Wait(_)) => ServerError::OtherMeaning,
+            None | Some(Verdict::Form | Verdict::Wait(_)) => ServerError::OtherSemantics,
             Some(Verdict::Refuse(_)) => ServerError::NeedsRebuild(
                 self.config
                     .strandline
@@ -290,7 +290,7 @@ impl Gate {
 impl FormationGate for Gate {
     fn check(&self, minority_entry: Option<u64>) -> BoxFuture<'_, Permit> {
         Box::pin(async move {
-            let is_legacy = self.config.meaning == Meaning::Legacy;
+            let is_legacy = self.config.semantics == Semantics::Legacy;
             match self.permit(minority_entry).await {
                 // A new cluster never gets the legacy meaning.
                 Permit::Continue if is_legacy && minority_entry.is_none() => Permit::Abort,
@@ -306,7 +306,7 @@ impl FormationGate for Gate {
 
     fn may_stay(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
-            if self.config.meaning == Meaning::Kafka
+            if self.config.semantics == Semantics::Kafka
                 || self.has_looked.swap(true, Ordering::Relaxed)
             {
                 return true;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use strandline_config::{BrokerConfig, LiveConfig, Meaning};
+use strandline_config::{BrokerConfig, LiveConfig, Semantics};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
@@ -56,7 +56,7 @@ pub(super) async fn open_metadata(
     let mut options = MetadataOptions::new(config.metadata_log_dir.clone(), node_id, validator);
     options.cluster_id.clone_from(&config.strandline.cluster_id);
     options.bootstrap_features = features::bootstrap();
-    if config.meaning == Meaning::Legacy {
+    if config.semantics == Semantics::Legacy {
         options
             .bootstrap_features
             .retain(|it| it.0 != SETTINGS_VERSION);
@@ -78,7 +78,7 @@ pub(super) async fn open_metadata(
         options.gate = Some(Arc::clone(gate) as _);
         let metadata = match Metadata::open_in_cluster(options, cluster).await {
             Err(OpenError::NotFormed) => return Err(gate.abort_error().await),
-            Err(OpenError::OtherSettingsVersion) => return Err(ServerError::OtherMeaning),
+            Err(OpenError::OtherSettingsVersion) => return Err(ServerError::OtherSemantics),
             Err(OpenError::NoAuthorizer) => return Err(ServerError::NoAuthorizer),
             opened => opened?,
         };
@@ -90,9 +90,11 @@ pub(super) async fn open_metadata(
         Metadata::open(options).await?
     };
     // 0.3.3 has created the cluster after this version had marked the empty directory.
-    if config.meaning == Meaning::Kafka && features::meaning(&metadata.image()) == Meaning::Legacy {
+    if config.semantics == Semantics::Kafka
+        && features::semantics(&metadata.image()) == Semantics::Legacy
+    {
         metadata.shutdown().await;
-        return Err(ServerError::OtherMeaning);
+        return Err(ServerError::OtherSemantics);
     }
     security.tls.check_principals(Admission {
         authorization: Arc::clone(&security.authorization),
@@ -106,10 +108,10 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
     let dir = &config.metadata_log_dir;
     let real = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
     if config.settings.is_broker() && config.log_dirs.iter().any(|it| real(it) == real(dir)) {
-        return Err(match config.meaning {
+        return Err(match config.semantics {
             // No broker of an older cluster can have started with these settings.
-            Meaning::Legacy if has_no_metadata(dir) => ServerError::OtherMeaning,
-            Meaning::Legacy | Meaning::Kafka => ServerError::SharedDirectory(real(dir)),
+            Semantics::Legacy if has_no_metadata(dir) => ServerError::OtherSemantics,
+            Semantics::Legacy | Semantics::Kafka => ServerError::SharedDirectory(real(dir)),
         });
     }
     if has_unfinished_rebuild(dir) {

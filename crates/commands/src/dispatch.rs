@@ -81,7 +81,7 @@ fn rebuild(args: &RebuildArgs) -> Result<ExitCode, Vec<String>> {
             return Ok(fail(&error));
         }
         match rebuild::run(config, &args.options) {
-            Err(rebuild::RebuildError::OtherMeaning) => choice = choice.switch()?,
+            Err(rebuild::RebuildError::OtherSemantics) => choice = choice.switch()?,
             result => return Ok(finish(result)),
         }
     }

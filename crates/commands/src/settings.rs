@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use strandline_config::{BrokerConfig, ConfigError, Machine, Meaning, Reading, Sources};
+use strandline_config::{BrokerConfig, ConfigError, Machine, ReadOptions, Semantics, Sources};
 
 use crate::settings::choice::{Candidate, has_data};
 
@@ -83,10 +83,16 @@ pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec
         }
         other => other.to_string(),
     };
-    let [legacy, mut kafka] = [Meaning::Legacy, Meaning::Kafka].map(|meaning| {
+    let [legacy, mut kafka] = [Semantics::Legacy, Semantics::Kafka].map(|semantics| {
         let has_data = &has_data;
-        let (loaded, errors) =
-            BrokerConfig::read(&sources, &machine, Reading { meaning, has_data });
+        let (loaded, errors) = BrokerConfig::read(
+            &sources,
+            &machine,
+            ReadOptions {
+                semantics,
+                has_data,
+            },
+        );
         let errors = errors.iter().map(describe).collect();
         Candidate { loaded, errors }
     });

@@ -7,12 +7,12 @@ pub(crate) mod bootstrap_servers;
 mod derived;
 mod directories;
 pub(crate) mod kafka_variables;
-pub(crate) mod known;
 pub(crate) mod names;
 pub(crate) mod no_effect;
 pub(crate) mod refusals;
 pub(crate) mod settings;
 pub(crate) mod topic_defaults;
+pub(crate) mod unsupported;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,16 +29,16 @@ use crate::group::consumer::ConsumerGroupSettings;
 use crate::group::share::ShareGroupSettings;
 use crate::layers::{DynamicConfigs, Layers};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
-use crate::meaning::{Meaning, Reading};
 use crate::memory::PoolSizes;
 use crate::quorum::read_quorum;
+use crate::reader::{Given, Reader};
 use crate::rules::{check_broker, check_inter_broker_listener};
 use crate::sasl::SaslSettings;
+use crate::semantics::{ReadOptions, Semantics};
 use crate::sources::Sources;
 use crate::ssl::SslSettings;
 use crate::storage_class;
 use crate::strandline::StrandlineSettings;
-use crate::table::{Given, Reader};
 use strandline_types::VoterAddress;
 
 /// The name under which the HTTP listener finds its `ssl.*` settings.
@@ -86,7 +86,7 @@ pub struct BrokerConfig {
     /// Host name for advertised listeners that have no host.
     pub host_name: String,
     /// How the settings were read.
-    pub meaning: Meaning,
+    pub semantics: Semantics,
     pub(crate) layers: Arc<Layers>,
 }
 
@@ -102,11 +102,11 @@ pub struct Loaded {
 impl BrokerConfig {
     /// Merges the sources and resolves all settings for a new cluster. Reports all errors together.
     pub fn load(sources: &Sources, machine: &Machine<'_>) -> Result<Loaded, ConfigErrors> {
-        let reading = Reading {
-            meaning: Meaning::Kafka,
+        let options = ReadOptions {
+            semantics: Semantics::Kafka,
             has_data: &|_| false,
         };
-        let (loaded, errors) = Self::read(sources, machine, reading);
+        let (loaded, errors) = Self::read(sources, machine, options);
         errors.into_result(loaded)
     }
 
@@ -115,16 +115,16 @@ impl BrokerConfig {
     pub fn read(
         sources: &Sources,
         machine: &Machine<'_>,
-        reading: Reading<'_>,
+        options: ReadOptions<'_>,
     ) -> (Loaded, ConfigErrors) {
-        let merged = sources.merge(reading.meaning);
+        let merged = sources.merge(options.semantics);
         let mut layers = merged.layers;
         let mut warnings = merged.warnings;
         let mut errors = merged.errors;
         warnings.extend(derive_data_dir(
             &mut layers,
             &machine.current_dir,
-            reading,
+            options,
             &mut errors,
         ));
         derive(&mut layers, machine);
@@ -160,10 +160,10 @@ impl BrokerConfig {
             metadata_log_dir: metadata_dir(
                 absolute(&settings.metadata_log_dir),
                 &log_dirs,
-                reading,
+                options,
             ),
             log_dirs,
-            meaning: reading.meaning,
+            semantics: options.semantics,
             cache_dir: data_dir.join("cache"),
             data_dir,
             store_url: absolute_url(&machine.current_dir, &strandline.store_url),
@@ -191,7 +191,7 @@ impl BrokerConfig {
         let mut all = clients
             .chain(&self.controller_listener)
             .chain(&self.http_listener);
-        let address = all.find(|it| it.host.is_empty() && self.meaning == Meaning::Legacy)?;
+        let address = all.find(|it| it.host.is_empty() && self.semantics == Semantics::Legacy)?;
         Some(ConfigWarning::Legacy(format!(
             "IPv6 is ignored on '{address}'. Use the host [::] to accept it, or else 0.0.0.0"
         )))

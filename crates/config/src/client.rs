@@ -7,8 +7,8 @@ use strandline_types::SecurityProtocol;
 use crate::client::file::{ClientFile, java_syntax};
 use crate::error::{ConfigError, ConfigErrors, Origin};
 use crate::listeners::supported;
-use crate::meaning::Meaning;
 use crate::sasl::SaslSettings;
+use crate::semantics::Semantics;
 use crate::sources::Sources;
 use crate::ssl::SslSettings;
 use crate::value::Secret;
@@ -61,7 +61,7 @@ impl ClientConfig {
             *text = java_syntax(text);
         }
         // A broker's variables and refusals do not apply to a client.
-        let merged = sources.merge(Meaning::Legacy);
+        let merged = sources.merge(Semantics::Legacy);
         let mut errors = merged.errors;
         // Some names, such as `compression.type`, have other values on a client than on a broker.
         errors.0.retain(|error| match error {

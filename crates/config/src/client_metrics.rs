@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::def::{Setting, int, list};
 use crate::error::ConfigErrors;
-use crate::table::parse_overrides;
+use crate::reader::parse_overrides;
 
 pub(crate) const CLIENT_METRICS_SETTINGS: [Setting; 3] = [
     int("interval.ms", "300000")

@@ -13,7 +13,7 @@ use crate::group::GROUP_SETTINGS;
 use crate::layers::ConfigSource;
 use crate::listener_overrides::listener_override;
 use crate::secrets::hide_in_url;
-use crate::topic::cheap::CheapDefaults;
+use crate::topic::cheap_defaults::CheapDefaults;
 use crate::topic::inheritance::given;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind};
 use crate::value::ConfigType;
@@ -171,7 +171,8 @@ pub fn describe_group(
 ) -> Vec<ConfigEntry> {
     describe_resource(
         &GROUP_SETTINGS,
-        (overrides, ConfigSource::Group),
+        overrides,
+        ConfigSource::Group,
         broker,
         keys,
     )
@@ -185,7 +186,8 @@ pub fn describe_client_metrics(
 ) -> Vec<ConfigEntry> {
     describe_resource(
         &CLIENT_METRICS_SETTINGS,
-        (overrides, ConfigSource::ClientMetrics),
+        overrides,
+        ConfigSource::ClientMetrics,
         broker,
         keys,
     )
@@ -193,7 +195,8 @@ pub fn describe_client_metrics(
 
 fn describe_resource(
     settings: &'static [Setting],
-    (overrides, source): (&Overrides, ConfigSource),
+    overrides: &Overrides,
+    source: ConfigSource,
     broker: &BrokerConfig,
     keys: Option<&[String]>,
 ) -> Vec<ConfigEntry> {

@@ -8,9 +8,9 @@ use crate::broker::{BrokerConfig, HTTP_LISTENER};
 use crate::def::Setting;
 use crate::dynamic_value::refuse;
 use crate::error::ConfigError;
+use crate::reader::Given;
 use crate::sasl::{SASL_SETTINGS, SaslSettings};
 use crate::ssl::SSL_SETTINGS;
-use crate::table::Given;
 
 /// Returns `true` for a TLS or SASL setting that Strandline supports.
 pub(crate) fn is_security(setting: &Setting) -> bool {

@@ -4,15 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::broker::known::{KafkaStatus, kafka_status};
 use crate::broker::names::{setting_of, unknown_broker_name};
 use crate::broker::settings::BrokerSettings;
+use crate::broker::unsupported::{KafkaStatus, kafka_status};
 use crate::def::Setting;
 use crate::error::{ConfigError, Origin, quote, unsupported};
 use crate::listener_overrides::listener_override;
+use crate::reader::{Given, parse};
 use crate::rules::check_default_policy;
 use crate::secrets;
-use crate::table::{Given, parse};
 
 /// Checks that a broker setting may be changed to this value at runtime.
 pub(crate) fn check_dynamic(

@@ -39,14 +39,14 @@ impl fmt::Display for Origin {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// The name exists in neither Kafka nor Strandline.
-    #[error("{origin}: unknown setting '{name}'{}", hint(.nearest.as_deref()))]
+    #[error("{origin}: unknown setting '{name}'{}", hint(.suggestion.as_deref()))]
     UnknownName {
         /// The name as given.
         name: String,
         /// Where the value was set.
         origin: Origin,
         /// The most similar known name, or the name to use instead.
-        nearest: Option<String>,
+        suggestion: Option<String>,
     },
     /// The value has the wrong type or is out of bounds.
     #[error("{origin}: {name} = '{value}' is not allowed: must be {allowed}")]
@@ -61,12 +61,12 @@ pub enum ConfigError {
         origin: Origin,
     },
     /// A `STRANDLINE_…` variable matches no Strandline or Kafka setting.
-    #[error("environment variable {variable} matches no setting{}", hint(.nearest.as_deref()))]
+    #[error("environment variable {variable} matches no setting{}", hint(.suggestion.as_deref()))]
     UnknownVariable {
         /// The variable, shortened if it is very long.
         variable: String,
         /// The most similar known variable.
-        nearest: Option<String>,
+        suggestion: Option<String>,
     },
     /// Kafka accepts the value but Strandline does not support it yet. The value is rejected
     /// instead of ignored, because the user may rely on its effect.
@@ -140,8 +140,8 @@ pub(crate) fn quote(text: &str) -> String {
     format!("{}… ({} bytes)", &text[..end], text.len())
 }
 
-fn hint(nearest: Option<&str>) -> String {
-    nearest
+fn hint(suggestion: Option<&str>) -> String {
+    suggestion
         .map(|name| format!("; did you mean '{name}'?"))
         .unwrap_or_default()
 }

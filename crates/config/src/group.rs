@@ -14,7 +14,7 @@ use crate::def::Setting;
 use crate::error::ConfigErrors;
 use crate::group::consumer::{CONSUMER_OVERRIDES, ConsumerGroupSettings};
 use crate::group::share::{DEAD_LETTER_OWNER, SHARE_OVERRIDES, ShareGroupSettings};
-use crate::table::parse_overrides;
+use crate::reader::parse_overrides;
 
 /// The settings of one group, for all types of groups.
 pub(crate) static GROUP_SETTINGS: LazyLock<Vec<Setting>> =

@@ -14,7 +14,7 @@ use crate::broker::names::broker_setting;
 use crate::def::Setting;
 use crate::error::Origin;
 use crate::listener_overrides::listener_override;
-use crate::table::Given;
+use crate::reader::Given;
 
 /// Broker settings that clients changed at runtime, as stored in the metadata.
 #[derive(Clone, PartialEq, Eq, Default)]
@@ -152,7 +152,7 @@ impl Layers {
     ) -> impl Iterator<Item = (ConfigSource, Given)> {
         let key = (prefix.to_ascii_uppercase(), name);
         let changed = |source, values: &BTreeMap<String, String>| {
-            let is_same = |it: (String, &Setting)| (it.0, it.1.name) == key;
+            let is_same = |(prefix, setting): (String, &Setting)| (prefix, setting.name) == key;
             let full = values
                 .keys()
                 .find(|full| listener_override(full).is_some_and(is_same));

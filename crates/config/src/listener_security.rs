@@ -2,9 +2,9 @@
 
 use crate::def::Setting;
 use crate::layers::{ConfigSource, Layers};
+use crate::reader::{Given, Lookup, Reader};
 use crate::sasl::SaslSettings;
 use crate::ssl::SslSettings;
-use crate::table::{Given, Lookup, Reader};
 
 impl SslSettings {
     /// Finds the values of a listener. Its overrides take precedence over the general settings.

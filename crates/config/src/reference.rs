@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use crate::broker::known::{KNOWN_PREFIXES, KNOWN_TO_KAFKA};
 use crate::broker::names::broker_settings;
 use crate::broker::refusals::REFUSED;
+use crate::broker::unsupported::{KNOWN_PREFIXES, KNOWN_TO_KAFKA};
 use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{DefaultValue, Setting};
 use crate::group::GROUP_SETTINGS;

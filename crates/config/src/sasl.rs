@@ -1,7 +1,7 @@
 //! The table of SASL settings.
 
 use crate::def::{boolean, int, list, long, optional, string};
-use crate::table::settings;
+use crate::reader::settings;
 use crate::value::ConfigType::{Password, String as Text};
 use crate::value::Secret;
 

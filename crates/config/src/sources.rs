@@ -5,19 +5,19 @@ use std::fmt;
 
 use crate::broker::bootstrap_servers::BOOTSTRAP_SERVERS;
 use crate::broker::kafka_variables::settings_in;
-use crate::broker::known::{KafkaStatus, kafka_status};
 use crate::broker::names::{broker_setting, known_names, setting_of, unknown_broker_name};
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::refusals::refusals;
+use crate::broker::unsupported::{KafkaStatus, kafka_status};
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
 use crate::group::share::was_ignored;
 use crate::layers::Layers;
 use crate::listener_overrides::{listener_override, override_of_variable};
-use crate::meaning::Meaning;
 use crate::properties::{BYTE_ORDER_MARK, parse_verbatim};
 use crate::providers::{Providers, ReadFile, declared_name};
+use crate::reader::{Given, parse};
 use crate::secrets::HIDDEN;
-use crate::table::{Given, parse};
+use crate::semantics::Semantics;
 use crate::variables::{
     ENVIRONMENT_PREFIX, environment_name, is_platform_variable, nearest_variable,
 };
@@ -51,7 +51,7 @@ pub(crate) struct Merged {
     pub(crate) layers: Layers,
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
-    meaning: Meaning,
+    semantics: Semantics,
     /// The last value of each setting that Strandline lacks.
     ignored: BTreeMap<String, Given>,
     providers: Providers,
@@ -62,23 +62,23 @@ pub(crate) struct Merged {
 impl Sources {
     /// Merges the file, the environment and the flags. Validates every value, even if it is
     /// overridden.
-    pub(crate) fn merge(&self, meaning: Meaning) -> Merged {
-        let merged = self.merge_with(BTreeMap::new(), meaning);
+    pub(crate) fn merge(&self, semantics: Semantics) -> Merged {
+        let merged = self.merge_with(BTreeMap::new(), semantics);
         // A provider may be declared after its first use.
         match merged.declared.is_empty() {
             true => merged,
-            false => self.merge_with(merged.declared, meaning),
+            false => self.merge_with(merged.declared, semantics),
         }
     }
 
-    fn merge_with(&self, classes: BTreeMap<String, String>, meaning: Meaning) -> Merged {
+    fn merge_with(&self, classes: BTreeMap<String, String>, semantics: Semantics) -> Merged {
         let mut merged = Merged {
             providers: Providers {
                 classes,
                 environment: self.environment.clone(),
                 read_file: self.read_file,
             },
-            meaning,
+            semantics,
             ..Merged::default()
         };
         if let Some((name, text)) = &self.file {
@@ -108,7 +108,7 @@ impl Merged {
             name: file.to_owned(),
             line,
         };
-        if self.meaning == Meaning::Kafka {
+        if self.semantics == Semantics::Kafka {
             text = text.trim_start_matches(BYTE_ORDER_MARK);
         } else if text.starts_with(BYTE_ORDER_MARK) {
             self.warn_legacy(format!(
@@ -155,9 +155,9 @@ impl Merged {
     fn kafka_environment(&mut self, variables: &[(String, String)]) {
         for (name, (variable, value)) in settings_in(variables) {
             let origin = Origin::Environment(variable.clone());
-            match self.meaning {
-                Meaning::Kafka => self.set(&name, value.clone(), origin),
-                Meaning::Legacy => self.warn_legacy(format!(
+            match self.semantics {
+                Semantics::Kafka => self.set(&name, value.clone(), origin),
+                Semantics::Legacy => self.warn_legacy(format!(
                     "{origin} is ignored. Use the file or a STRANDLINE_ variable"
                 )),
             }
@@ -170,9 +170,9 @@ impl Merged {
         let lacks_store = is_tiered.eq_ignore_ascii_case("true")
             && !self.layers.given.contains_key("strandline.store.url");
         for refusal in refusals(&self.ignored, lacks_store) {
-            match (self.meaning, refusal) {
+            match (self.semantics, refusal) {
                 // The fix for a new cluster, such as another bucket, could harm this one.
-                (Meaning::Legacy, ConfigError::NotIgnored { name, origin, .. }) => self
+                (Semantics::Legacy, ConfigError::NotIgnored { name, origin, .. }) => self
                     .warn_legacy(format!(
                         "{origin}: {name} is ignored. A new cluster refuses it"
                     )),
@@ -214,7 +214,7 @@ impl Merged {
         }
     }
 
-    fn unknown_variable(&mut self, variable: &str, nearest: Option<String>) {
+    fn unknown_variable(&mut self, variable: &str, suggestion: Option<String>) {
         let name = variable[ENVIRONMENT_PREFIX.len()..].to_ascii_lowercase();
         let origin = Origin::Environment(variable.to_owned());
         match kafka_status(&name.replace('_', ".")) {
@@ -227,7 +227,7 @@ impl Merged {
             }
             KafkaStatus::Unknown => self.errors.0.push(ConfigError::UnknownVariable {
                 variable: quote(variable),
-                nearest,
+                suggestion,
             }),
         }
     }
@@ -248,7 +248,7 @@ impl Merged {
                 .insert(provider.to_owned(), text.trim().to_owned());
             return;
         }
-        if name == BOOTSTRAP_SERVERS && self.meaning == Meaning::Legacy {
+        if name == BOOTSTRAP_SERVERS && self.semantics == Semantics::Legacy {
             return self.warn_legacy(format!("{origin}: {name} is ignored. Only controller.quorum.voters makes the node a part of a quorum"));
         }
         let Some(setting) = setting_of(name) else {
@@ -352,7 +352,7 @@ mod tests {
             environment: vec![("AWS_SECRET_ACCESS_KEY".into(), "31337".into())],
             ..Sources::default()
         };
-        let layers = sources.merge(Meaning::Kafka).layers;
+        let layers = sources.merge(Semantics::Kafka).layers;
         assert!(!format!("{sources:?} {layers:?}").contains("31337"));
         assert!(format!("{layers:?}").contains("node.id"));
     }

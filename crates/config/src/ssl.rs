@@ -1,7 +1,7 @@
 //! The table of TLS settings (`ssl.*`).
 
 use crate::def::{list, optional, string};
-use crate::table::settings;
+use crate::reader::settings;
 use crate::value::ConfigType::{Password, String as Text};
 use crate::value::{ClientAuth, Secret};
 

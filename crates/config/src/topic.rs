@@ -2,7 +2,7 @@
 //!
 //! Rules: D-4, D-33, D-34, D-36, D-42, D-43, D-44, L-33, L-34.
 
-pub(crate) mod cheap;
+pub(crate) mod cheap_defaults;
 mod compacted;
 pub(crate) mod inheritance;
 mod resolve;
@@ -23,10 +23,10 @@ use crate::def::{
     Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, same, string,
 };
 use crate::error::{ConfigError, Origin, quote};
-use crate::lake::{HistoryOrder, TableFormat, TableKey, TableValue};
-use crate::nearest::nearest;
+use crate::reader::settings;
 use crate::storage_class;
-use crate::table::settings;
+use crate::suggestion::suggest;
+use crate::table_options::{HistoryOrder, TableFormat, TableKey, TableValue};
 use crate::throttled;
 use crate::value::ConfigType::{Boolean, Int};
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy, ReplicationPath};
@@ -146,7 +146,7 @@ settings! {
     "Format version of the Iceberg table. Raising it upgrades the table, and lowering it has no effect."
     strandline_table_iceberg_format_version: i32 = int("strandline.table.iceberg.format.version", "2").between(2, 3).keeps_data();
     "Name of the table in the catalogue. If it is empty, the table has the topic's name, with `_` for each dot. A change drops the table with the former name, and keeps the files."
-    strandline_table_iceberg_name: String = string("strandline.table.iceberg.name", "").check("STRING, up to 255 letters, digits, `_` and `-`", crate::lake::is_table_name).removes_data(&[when(Changes, Table, "drops the former Iceberg table, with its snapshots and grants")]);
+    strandline_table_iceberg_name: String = string("strandline.table.iceberg.name", "").check("STRING, up to 255 letters, digits, `_` and `-`", crate::table_options::is_table_name).removes_data(&[when(Changes, Table, "drops the former Iceberg table, with its snapshots and grants")]);
     "How long a replaced Iceberg snapshot and its files stay readable, in ms. Choose more than the longest query takes."
     strandline_table_iceberg_snapshot_retention_ms: i64 = long("strandline.table.iceberg.snapshot.retention.ms", "3600000").at_least(0).removes_data(&[when(Falls, Table, "removes older files of the table")]);
     "How the table stores keys. `bytes` uses one binary column. `registry` adds the column `key_data`, which has the type of the key's schema."
@@ -213,12 +213,12 @@ pub(crate) fn unknown_topic_name(name: &str) -> ConfigError {
         .iter()
         .find(|setting| setting.synonyms.iter().any(|synonym| synonym.name == name));
     let names = TOPIC_SETTINGS.iter().map(|setting| setting.name);
-    let nearest = topic_equivalent
+    let suggestion = topic_equivalent
         .map(|setting| setting.name)
-        .or_else(|| nearest(name, names));
+        .or_else(|| suggest(name, names));
     ConfigError::UnknownName {
         name: quote(name),
         origin: Origin::Request,
-        nearest: nearest.map(Into::into),
+        suggestion: suggestion.map(Into::into),
     }
 }

@@ -1,6 +1,6 @@
 //! The names of the `STRANDLINE_` variables, and of those that container platforms set.
 
-use crate::nearest::nearest;
+use crate::suggestion::suggest;
 
 pub(crate) const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 
@@ -41,7 +41,7 @@ pub(crate) fn nearest_variable<'a>(
             .split_off(ENVIRONMENT_PREFIX.len())
     };
     let known: Vec<String> = known.map(|name| bare(name)).collect();
-    nearest(&bare(variable), known.iter().map(String::as_str))
+    suggest(&bare(variable), known.iter().map(String::as_str))
         .map(|name| format!("{ENVIRONMENT_PREFIX}{}", name.to_ascii_uppercase()))
 }
 

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{BrokerConfig, HostPort, Listener, Meaning};
+use strandline_config::{BrokerConfig, HostPort, Listener, Semantics};
 use strandline_env::{Shutdown, Tasks};
 use strandline_security::{NodeLogin, SaslContext, SaslError};
 use strandline_types::SecurityProtocol;
@@ -38,8 +38,8 @@ pub struct BoundListener {
 
 impl BoundListener {
     /// Binds the listener's address. Returns the system's error on failure.
-    pub async fn bind(listener: &Listener, meaning: Meaning) -> std::io::Result<Self> {
-        let socket = bind(&listener.address, meaning).await?;
+    pub async fn bind(listener: &Listener, semantics: Semantics) -> std::io::Result<Self> {
+        let socket = bind(&listener.address, semantics).await?;
         Ok(Self {
             name: listener.name.as_str().into(),
             address: listener.address.clone(),
@@ -151,7 +151,7 @@ impl OpenListeners {
                 |b: &BoundListener| *b.name == *listener.name && b.address == listener.address;
             let socket = match bound.iter().position(is_match) {
                 Some(at) => Ok(bound.swap_remove(at)),
-                None => BoundListener::bind(listener, config.meaning).await,
+                None => BoundListener::bind(listener, config.semantics).await,
             };
             let (socket, phases) = match (socket, self.phases(listener).await) {
                 (Ok(socket), Ok(phases)) => (socket, phases),

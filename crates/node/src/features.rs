@@ -1,7 +1,7 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
-use strandline_config::{BrokerConfig, Meaning};
+use strandline_config::{BrokerConfig, Semantics};
 pub use strandline_metadata::SHARE_VERSION;
 use strandline_metadata::{
     Image, LATEST_METADATA_VERSION, METADATA_VERSION, SETTINGS_VERSION, SupportedFeature,
@@ -111,9 +111,9 @@ pub fn bootstrap() -> Vec<(String, i16)> {
 }
 
 /// Returns how the cluster reads its settings.
-pub fn meaning(image: &Image) -> Meaning {
+pub fn semantics(image: &Image) -> Semantics {
     match image.features().level(SETTINGS_VERSION) {
-        0 => Meaning::Legacy,
-        _ => Meaning::Kafka,
+        0 => Semantics::Legacy,
+        _ => Semantics::Kafka,
     }
 }

@@ -43,7 +43,7 @@ const TAIL_BYTES: usize = 16 << 20;
 #[derive(Debug)]
 pub enum NotRebuilt {
     /// The cluster reads its settings with the other meaning. Nothing was changed.
-    OtherMeaning,
+    OtherSemantics,
     /// Any other cause, as text for the operator.
     Failed(String),
 }
@@ -77,7 +77,7 @@ pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result
             )
         })
         .map_err(|error| match error {
-            RebuildError::OtherMeaning => NotRebuilt::OtherMeaning,
+            RebuildError::OtherSemantics => NotRebuilt::OtherSemantics,
             error => NotRebuilt::Failed(format_error(&error)),
         })
 }
@@ -173,8 +173,8 @@ impl Rebuild<'_> {
             }
         }
         let source = source::read(&catalogue, &old_id, self.options.cut, &self.live.get()).await?;
-        if features::meaning(&source.image) != self.live.get().meaning {
-            return Err(RebuildError::OtherMeaning);
+        if features::semantics(&source.image) != self.live.get().semantics {
+            return Err(RebuildError::OtherSemantics);
         }
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));

@@ -20,7 +20,7 @@ pub(crate) enum RebuildError {
     Refused(String),
     /// Nothing was changed. The caller reads the settings in the other way, and tries again.
     #[error("the cluster has another strandline.settings.version")]
-    OtherMeaning,
+    OtherSemantics,
     #[error("cannot start the runtime")]
     Runtime(#[source] io::Error),
     #[error("cannot use {}", path.display())]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use strandline_bucket::Bucket;
-use strandline_config::{BrokerConfig, Meaning};
+use strandline_config::{BrokerConfig, Semantics};
 use strandline_env::Clock;
 use strandline_node::{bucket_options, features};
 use strandline_recovery::{Catalogue, LivenessCheck};
@@ -45,5 +45,5 @@ async fn find(config: &BrokerConfig, wanted: Option<&str>) -> Option<(Catalogue,
     let id = chosen.await.ok()?.ok()?;
     let catalogue = Catalogue::new(bucket, &id);
     let source = source::read(&catalogue, &id, None, config).await.ok()?;
-    (features::meaning(&source.image) == Meaning::Legacy).then_some((catalogue, source))
+    (features::semantics(&source.image) == Semantics::Legacy).then_some((catalogue, source))
 }

@@ -7,7 +7,7 @@
 use std::fs;
 use std::path::Path;
 
-use strandline_config::{BrokerConfig, ConfigWarning, Loaded, Meaning};
+use strandline_config::{BrokerConfig, ConfigWarning, Loaded, Semantics};
 use strandline_metadata::{
     SETTINGS_MARKER, clear_unused, has_no_metadata, has_settings_marker, has_unfinished_rebuild,
     set_settings_marker,
@@ -41,11 +41,16 @@ pub struct Choice {
 
 impl Choice {
     pub(super) fn new(legacy: Candidate, kafka: Candidate) -> Result<Self, Vec<String>> {
-        let stored = (stored_meaning(legacy.dir())?, stored_meaning(kafka.dir())?);
+        let stored = (
+            stored_semantics(legacy.dir())?,
+            stored_semantics(kafka.dir())?,
+        );
         let (current, other) = match stored {
             (None, None) if legacy.errors.is_empty() && !kafka.errors.is_empty() => (legacy, kafka),
-            (None, None) | (None | Some(Meaning::Kafka), Some(Meaning::Kafka)) => (kafka, legacy),
-            (Some(Meaning::Legacy), None | Some(Meaning::Legacy)) => (legacy, kafka),
+            (None, None) | (None | Some(Semantics::Kafka), Some(Semantics::Kafka)) => {
+                (kafka, legacy)
+            }
+            (Some(Semantics::Legacy), None | Some(Semantics::Legacy)) => (legacy, kafka),
             (Some(_), Some(_)) => {
                 return Err(vec![format!(
                     "both {} and {} hold metadata: move the one away that is not this node's",
@@ -76,8 +81,8 @@ impl Choice {
 
     /// Returns why this empty node cannot be a part of a new cluster.
     pub fn objections(&self) -> &[String] {
-        match self.loaded().config.meaning {
-            Meaning::Legacy if self.is_assumed => &self.other.errors,
+        match self.loaded().config.semantics {
+            Semantics::Legacy if self.is_assumed => &self.other.errors,
             _ => &[],
         }
     }
@@ -114,8 +119,8 @@ impl Choice {
     /// directory of the attempt so far.
     pub fn switch(self) -> Result<Self, Vec<String>> {
         let dir = self.current.dir();
-        let meaning = self.other.loaded.config.meaning;
-        let has_metadata = stored_meaning(dir)?.is_some();
+        let semantics = self.other.loaded.config.semantics;
+        let has_metadata = stored_semantics(dir)?.is_some();
         if dir != self.other.dir() {
             if has_metadata {
                 return Err(vec![misplaced(&self.current, &self.other)]);
@@ -127,13 +132,13 @@ impl Choice {
             errors.push("the node cannot join its cluster with these settings: set controller.quorum.voters in the file, and keep metadata.log.dir apart from log.dirs".to_owned());
         }
         if !errors.is_empty() {
-            if self.has_switched || meaning == Meaning::Legacy {
+            if self.has_switched || semantics == Semantics::Legacy {
                 errors.push(OLD_CLUSTER.to_owned());
             }
             return Err(errors);
         }
         if has_metadata {
-            set_settings_marker(dir, meaning == Meaning::Kafka)
+            set_settings_marker(dir, semantics == Semantics::Kafka)
                 .map_err(|error| vec![format!("cannot write to {}: {error}", dir.display())])?;
         }
         Ok(Self {
@@ -158,15 +163,15 @@ fn has_other_voters(config: &BrokerConfig) -> bool {
         .any(|it| it.node_id.0 != config.settings.node_id)
 }
 
-fn stored_meaning(dir: &Path) -> Result<Option<Meaning>, Vec<String>> {
+fn stored_semantics(dir: &Path) -> Result<Option<Semantics>, Vec<String>> {
     // A broker that does not vote creates this folder when it joins, and stores its image later.
     let has_observed = dir.join("snapshots").is_dir() && !dir.join("log").is_dir();
     if !has_data(dir) || has_no_metadata(dir) && !has_observed || has_unfinished_rebuild(dir) {
         return Ok(None);
     }
     match has_settings_marker(dir) {
-        Ok(true) => Ok(Some(Meaning::Kafka)),
-        Ok(false) => Ok(Some(Meaning::Legacy)),
+        Ok(true) => Ok(Some(Semantics::Kafka)),
+        Ok(false) => Ok(Some(Semantics::Legacy)),
         Err(error) => Err(vec![format!("cannot read {}: {error}", dir.display())]),
     }
 }

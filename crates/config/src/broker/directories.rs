@@ -9,7 +9,7 @@ use strandline_types::DATA_FOLDER;
 
 use crate::error::{ConfigErrors, ConfigWarning, Origin, conflict};
 use crate::layers::Layers;
-use crate::meaning::{Meaning, Reading};
+use crate::semantics::{ReadOptions, Semantics};
 
 pub(crate) const DATA_DIR: &str = "strandline.data.dir";
 
@@ -17,7 +17,7 @@ pub(crate) const DATA_DIR: &str = "strandline.data.dir";
 pub(crate) fn derive_data_dir(
     layers: &mut Layers,
     current_dir: &Path,
-    reading: Reading<'_>,
+    options: ReadOptions<'_>,
     errors: &mut ConfigErrors,
 ) -> Option<ConfigWarning> {
     let given = layers
@@ -39,12 +39,12 @@ pub(crate) fn derive_data_dir(
         let has_own_places = ["metadata.log.dir", "strandline.store.url"]
             .iter()
             .all(|it| layers.given.contains_key(it));
-        if apart.is_some() && !has_own_places && !(reading.has_data)(&usual.join("metadata")) {
+        if apart.is_some() && !has_own_places && !(options.has_data)(&usual.join("metadata")) {
             errors.0.push(conflict(&[("log.dirs", &given.text), (DATA_DIR, &data_dir.text)], "the metadata and the default bucket would be outside Kafka's volume: set STRANDLINE_DATA_DIR to a durable directory, such as the folder strandline.data in the log directory"));
         }
         return apart;
     }
-    if reading.meaning == Meaning::Legacy {
+    if options.semantics == Semantics::Legacy {
         return Some(ConfigWarning::Legacy(format!(
             "{}: the log directory is ignored as the default of {DATA_DIR}, which stays {}. Set {DATA_DIR} to that path",
             given.origin,
@@ -58,7 +58,7 @@ pub(crate) fn derive_data_dir(
     let used = |folder, setting| {
         let found = places
             .iter()
-            .find(|it| (reading.has_data)(&it.join(folder)));
+            .find(|it| (options.has_data)(&it.join(folder)));
         found.filter(|_| !layers.given.contains_key(setting))
     };
     let used =
@@ -72,11 +72,15 @@ pub(crate) fn derive_data_dir(
 
 /// Returns the directory for the metadata's files. In a log directory they need a folder, because
 /// both have a lock and a `meta.properties`.
-pub(crate) fn metadata_dir(given: PathBuf, log_dirs: &[PathBuf], reading: Reading<'_>) -> PathBuf {
+pub(crate) fn metadata_dir(
+    given: PathBuf,
+    log_dirs: &[PathBuf],
+    options: ReadOptions<'_>,
+) -> PathBuf {
     let inner = given.join(DATA_FOLDER).join("metadata");
-    match reading.meaning {
-        Meaning::Kafka if log_dirs.contains(&given) || (reading.has_data)(&inner) => inner,
-        Meaning::Kafka | Meaning::Legacy => given,
+    match options.semantics {
+        Semantics::Kafka if log_dirs.contains(&given) || (options.has_data)(&inner) => inner,
+        Semantics::Kafka | Semantics::Legacy => given,
     }
 }
 

@@ -2,19 +2,19 @@
 //!
 //! Rules: D-34.
 
-use crate::broker::known::{KNOWN_TO_KAFKA, REMOVED_FROM_KAFKA};
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::settings::KAFKA_SETTINGS;
 use crate::broker::topic_defaults::TOPIC_DEFAULTS;
+use crate::broker::unsupported::{KNOWN_TO_KAFKA, REMOVED_FROM_KAFKA};
 use crate::def::{Scope, Setting, assert_defaults_follow};
 use crate::error::{ConfigError, Origin, quote};
 use crate::group::consumer::{CONSUMER_GROUP_SETTINGS, CONSUMER_OVERRIDES};
 use crate::group::share::{SHARE_GROUP_SETTINGS, SHARE_OVERRIDES};
 use crate::listener_overrides::listener_override;
-use crate::nearest::nearest;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
 use crate::strandline::STRANDLINE_SETTINGS;
+use crate::suggestion::suggest;
 use crate::topic::{TOPIC_SETTINGS, topic_setting};
 
 const BROKER_TABLES: &[&[Setting]] = &[
@@ -89,13 +89,13 @@ pub(crate) fn setting_of(name: &str) -> Option<&'static Setting> {
 /// equivalent.
 pub(crate) fn unknown_broker_name(name: &str, origin: Origin) -> ConfigError {
     let broker_synonym = topic_setting(name).and_then(|setting| setting.synonyms.first());
-    let nearest = broker_synonym
+    let suggestion = broker_synonym
         .map(|synonym| synonym.name)
-        .or_else(|| nearest(name, known_names()));
+        .or_else(|| suggest(name, known_names()));
     ConfigError::UnknownName {
         name: quote(name),
         origin,
-        nearest: nearest.map(Into::into),
+        suggestion: suggestion.map(Into::into),
     }
 }
 

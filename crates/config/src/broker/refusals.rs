@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::error::{ConfigError, quote};
-use crate::table::Given;
+use crate::reader::Given;
 
 const POLICY: &str = "Strandline runs no Java classes, so it would not enforce this policy. Use ACLs, and remove the setting";
 const LOGIN: &str = "Strandline runs no Java classes. Use sasl.jaas.config, SCRAM users or sasl.oauthbearer.jwks.endpoint.url, and remove the setting";

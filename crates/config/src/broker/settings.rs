@@ -1,7 +1,7 @@
 //! The table of supported broker settings that have Kafka's names and defaults.
 //!
 //! Each row is the only definition of a setting's name, type, bounds, default and description.
-//! Topic defaults are in `topic_defaults.rs`, and unsupported settings are in `known.rs`.
+//! Topic defaults are in `topic_defaults.rs`, and unsupported settings are in `unsupported.rs`.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,7 @@ use crate::data_removal::Direction::Falls;
 use crate::data_removal::RemovalKind::Expiry;
 use crate::data_removal::when;
 use crate::def::{boolean, derived, fraction, int, list, long, optional, short, string};
-use crate::table::settings;
+use crate::reader::settings;
 use crate::topic::TOPIC_SETTINGS;
 use crate::value::ConfigType::{Int, List, Long, String as Text};
 

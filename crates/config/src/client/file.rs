@@ -81,7 +81,10 @@ impl ClientFile {
     pub fn servers(&self) -> Result<Option<Vec<HostPort>>, String> {
         let Some(list) = self.get(Self::SERVERS) else {
             // Ignoring a misspelt address would send a change to another cluster.
-            return match self.entries().find_map(foreign_address) {
+            return match self
+                .entries()
+                .find_map(|(name, value)| foreign_address(name, value))
+            {
                 Some(name) => Err(format!(
                     "{name:?} must be spelt {}, in a file of NAME=VALUE lines",
                     Self::SERVERS
@@ -139,7 +142,7 @@ pub(crate) fn java_syntax(text: &str) -> String {
 }
 
 /// Returns the name of an address that is misspelt, or in the file of another program.
-fn foreign_address<'a>((name, value): (&'a str, &'a str)) -> Option<&'a str> {
+fn foreign_address<'a>(name: &'a str, value: &'a str) -> Option<&'a str> {
     // JSON may have all its names in one line.
     let rest = if name.starts_with(['{', '[']) {
         value

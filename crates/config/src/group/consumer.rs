@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::def::{Setting, boolean, int, list, one_of, same};
 use crate::group::limits::Limits;
-use crate::table::settings;
+use crate::reader::settings;
 
 settings! {
     /// The broker's settings for consumer groups. Field names omit the `group.consumer.` prefix.

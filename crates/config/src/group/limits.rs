@@ -41,8 +41,12 @@ impl<const N: usize> Limits<N> {
     /// Checks a group's overrides against each other.
     pub(super) fn check_group(&self, overrides: &BTreeMap<String, String>) -> Option<ConfigError> {
         let values = self.values(Some(overrides));
-        let pair = [0, 1].map(|index| (self.settings[index].name, values[index]));
-        check_heartbeat(pair).filter(|_| pair.iter().any(|it| overrides.contains_key(it.0)))
+        let [session, heartbeat] = [0, 1].map(|index| NamedValue {
+            name: self.settings[index].name,
+            value: values[index],
+        });
+        let is_own = overrides.contains_key(session.name) || overrides.contains_key(heartbeat.name);
+        check_heartbeat(session, heartbeat).filter(|_| is_own)
     }
 
     /// Checks the broker's settings against each other.
@@ -55,18 +59,26 @@ impl<const N: usize> Limits<N> {
                 errors.push(conflict(&[(name(index), value)], rule));
             }
         }
-        errors.extend(check_heartbeat(
-            [0, 1].map(|index| (name(index), self.bounded[index].0)),
-        ));
+        let [session, heartbeat] = [0, 1].map(|index| NamedValue {
+            name: name(index),
+            value: self.bounded[index].0,
+        });
+        errors.extend(check_heartbeat(session, heartbeat));
         errors
     }
 }
 
-fn check_heartbeat([session, heartbeat]: [(&'static str, i32); 2]) -> Option<ConfigError> {
+#[derive(Clone, Copy)]
+struct NamedValue {
+    name: &'static str,
+    value: i32,
+}
+
+fn check_heartbeat(session: NamedValue, heartbeat: NamedValue) -> Option<ConfigError> {
     let rule = "the heartbeat interval must be shorter than the session timeout";
     let values = [
-        (heartbeat.0, &heartbeat.1 as _),
-        (session.0, &session.1 as _),
+        (heartbeat.name, &heartbeat.value as _),
+        (session.name, &session.value as _),
     ];
-    (heartbeat.1 >= session.1).then(|| conflict(&values, rule))
+    (heartbeat.value >= session.value).then(|| conflict(&values, rule))
 }

@@ -12,7 +12,7 @@ use crate::data_removal::when;
 use crate::def::{Setting, boolean, int, list, one_of, same, short, string};
 use crate::group::limits::Limits;
 use crate::group::offset_reset::OffsetReset;
-use crate::table::settings;
+use crate::reader::settings;
 
 settings! {
     /// The broker's settings for share groups. Field names omit the prefixes `group.share.`,

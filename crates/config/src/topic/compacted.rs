@@ -6,7 +6,7 @@
 use strandline_types::TIERED_COMPACTION;
 
 use crate::broker::BrokerConfig;
-use crate::lake::TableFormat;
+use crate::table_options::TableFormat;
 use crate::topic::{Overrides, TopicConfig, TopicKind};
 use crate::value::OutagePolicy;
 

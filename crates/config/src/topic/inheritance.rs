@@ -5,8 +5,8 @@
 use crate::def::Setting;
 use crate::error::Origin;
 use crate::layers::Layers;
+use crate::reader::Given;
 use crate::safest;
-use crate::table::Given;
 use crate::topic::Overrides;
 
 /// Returns the topic's override, or else the value inherited from the broker.

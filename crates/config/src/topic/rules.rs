@@ -4,13 +4,13 @@
 
 use crate::broker::BrokerConfig;
 use crate::error::{ConfigError, conflict};
-use crate::lake::TableFormat;
+use crate::reader::Given;
 use crate::rules::{LOCAL_ABOVE_TOTAL, exceeds_total};
 use crate::storage_class;
-use crate::table::Given;
+use crate::table_options::TableFormat;
 use crate::topic::inheritance::inherited;
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting};
-use crate::topic::{cheap, table_columns, tables};
+use crate::topic::{cheap_defaults, table_columns, tables};
 
 /// Checks a topic's settings against each other. `config` holds the configured values, not the
 /// effective values.
@@ -113,7 +113,7 @@ fn check_local_retention(
         // Tools also write back the cheap default (D-42).
         let is_default = (config.strandline_tier_cheap_defaults_enable
             || config.cleanup_policy.compact)
-            && (local_name, local) == ("local.retention.ms", cheap::LOCAL_RETENTION_MS);
+            && (local_name, local) == ("local.retention.ms", cheap_defaults::LOCAL_RETENTION_MS);
         if local == -2 || is_default || !is_overridden(local_name, overrides, broker) {
             continue;
         }

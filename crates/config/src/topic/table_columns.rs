@@ -4,7 +4,7 @@ use strandline_types::parse_declaration;
 
 use crate::broker::BrokerConfig;
 use crate::error::{ConfigError, Origin, conflict, quote};
-use crate::lake::{TableKey, TableValue};
+use crate::table_options::{TableKey, TableValue};
 use crate::topic::TopicConfig;
 
 const COLUMNS: &str = "strandline.table.columns";

@@ -64,48 +64,64 @@ pub(crate) fn keep<T>(
     records.extend(
         removed.map(|topic| Record::KeptTopic(deleted(image, topic, window, deleted_by).into())),
     );
-    if let Some(defaults) = image.default_retention().zip(after.default_retention()) {
+    if let Some(old_default) = image.default_retention()
+        && let Some(new_default) = after.default_retention()
+    {
+        let change = Change {
+            before: image,
+            after: &after,
+            old_default,
+            new_default,
+            window,
+            validator,
+        };
         let altered = altered
             .into_iter()
             .filter_map(|id| after.topics().by_id(id));
-        let altered = altered.filter(|it| !it.name().is_internal());
-        records.extend(
-            altered.filter_map(|it| lowered((image, &after), defaults, it, (window, validator))),
-        );
-        if defaults.0 != defaults.1 {
-            let kept = after.undo().topics().filter(|it| !it.window.is_purging);
-            records.extend(
-                kept.filter_map(|it| lowered_of_deleted(image, defaults, it, (window, validator))),
-            );
+        let altered = altered.filter(|topic| !topic.name().is_internal());
+        records.extend(altered.filter_map(|topic| lowered(&change, topic)));
+        if old_default != new_default {
+            let kept = after.undo().topics().filter(|kept| !kept.window.is_purging);
+            records.extend(kept.filter_map(|kept| lowered_of_deleted(&change, kept)));
         }
     }
     Ok((records, reply))
 }
 
+/// The effect of a decision on the settings, and the undo window that it can open.
+struct Change<'a> {
+    before: &'a Image,
+    after: &'a Image,
+    /// The cluster's default retention before the decision.
+    old_default: Retention,
+    new_default: Retention,
+    window: UndoWindow,
+    validator: &'a dyn ConfigValidator,
+}
+
 /// Returns the record that keeps what a shorter default removes from a deleted topic once it returns.
-fn lowered_of_deleted(
-    image: &Image,
-    (old_default, new_default): (Retention, Retention),
-    kept: &KeptTopicRecord,
-    (window, validator): (UndoWindow, &dyn ConfigValidator),
-) -> Option<Record> {
+fn lowered_of_deleted(change: &Change<'_>, kept: &KeptTopicRecord) -> Option<Record> {
     let own: Arc<ConfigMap> = Arc::new(kept.configs.iter().cloned().collect());
-    let previous = retention::of_topic(Some(&own), old_default);
-    if !retention::of_topic(Some(&own), new_default).is_shorter_than(previous) {
+    let previous = retention::of_topic(Some(&own), change.old_default);
+    if !retention::of_topic(Some(&own), change.new_default).is_shorter_than(previous) {
         return None;
     }
-    if is_compacted_locally(&kept.name, Some(&own), validator) {
+    if is_compacted_locally(&kept.name, Some(&own), change.validator) {
         // A hold protects only tiered records, so this topic returns with its earlier limits.
-        let limits = previous.longest(retention::of_topic(Some(&own), new_default));
+        let limits = previous.longest(retention::of_topic(Some(&own), change.new_default));
         return Some(with_limits(kept.clone(), limits));
     }
-    let earlier = image.undo().hold(kept.topic_id).map(|it| it.record);
-    let earlier = earlier.filter(|it| !it.window.is_purging);
+    let earlier = change
+        .before
+        .undo()
+        .hold(kept.topic_id)
+        .map(|hold| hold.record);
+    let earlier = earlier.filter(|hold| !hold.window.is_purging);
     Some(Record::RetentionHold(RetentionHoldRecord {
         topic_id: kept.topic_id,
-        previous: earlier.map_or(previous, |it| it.previous.longest(previous)),
-        window,
-        delays_compaction: earlier.is_some_and(|it| it.delays_compaction),
+        previous: earlier.map_or(previous, |hold| hold.previous.longest(previous)),
+        window: change.window,
+        delays_compaction: earlier.is_some_and(|hold| hold.delays_compaction),
     }))
 }
 
@@ -147,37 +163,37 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
 }
 
 /// Returns the record that keeps what the topic's shorter retention or new compaction removes.
-fn lowered(
-    (before, after): (&Image, &Image),
-    (old_default, new_default): (Retention, Retention),
-    topic: &Arc<TopicImage>,
-    (window, validator): (UndoWindow, &dyn ConfigValidator),
-) -> Option<Record> {
-    let old = before.configs().topic(topic.name());
-    let new = after.configs().topic(topic.name());
-    let previous = retention::of_topic(old, old_default);
-    let starts_compaction = can_rewind(before)
+fn lowered(change: &Change<'_>, topic: &TopicImage) -> Option<Record> {
+    let old = change.before.configs().topic(topic.name());
+    let new = change.after.configs().topic(topic.name());
+    let previous = retention::of_topic(old, change.old_default);
+    let starts_compaction = can_rewind(change.before)
         && !retention::has_policy(old, "compact")
         && retention::has_policy(new, "compact")
-        && new.is_some_and(|it| it.contains_key(TIERED_COMPACTION));
-    if !starts_compaction && !retention::of_topic(new, new_default).is_shorter_than(previous) {
+        && new.is_some_and(|own| own.contains_key(TIERED_COMPACTION));
+    if !starts_compaction && !retention::of_topic(new, change.new_default).is_shorter_than(previous)
+    {
         return None;
     }
-    if is_compacted_locally(topic.name(), old, validator) {
+    if is_compacted_locally(topic.name(), old, change.validator) {
         // The bucket has this topic only in the cuts. The exporter keeps its last state as a copy.
-        let mut copy = kept(before, topic, window);
-        let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(COPY_SALT);
+        let mut copy = kept(change.before, topic, change.window);
+        let salt = u128::from(change.before.offset().cast_unsigned()).wrapping_mul(COPY_SALT);
         copy.topic_id = TopicId(Uuid::from_u128(topic.id().0.as_u128() ^ salt));
         copy.source = Some(topic.id());
         return Some(with_limits(copy, previous));
     }
-    let earlier = before.undo().hold(topic.id()).map(|it| it.record);
-    let earlier = earlier.filter(|it| !it.window.is_purging);
+    let earlier = change
+        .before
+        .undo()
+        .hold(topic.id())
+        .map(|hold| hold.record);
+    let earlier = earlier.filter(|hold| !hold.window.is_purging);
     Some(Record::RetentionHold(RetentionHoldRecord {
         topic_id: topic.id(),
-        previous: earlier.map_or(previous, |it| it.previous.longest(previous)),
-        window,
-        delays_compaction: starts_compaction || earlier.is_some_and(|it| it.delays_compaction),
+        previous: earlier.map_or(previous, |hold| hold.previous.longest(previous)),
+        window: change.window,
+        delays_compaction: starts_compaction || earlier.is_some_and(|hold| hold.delays_compaction),
     }))
 }
 

@@ -131,7 +131,7 @@ impl ApplyOptions {
         mistakes.dedup();
         let lines = mistakes
             .iter()
-            .map(|it| printable::text(self.at(it.0, &it.1).as_bytes()));
+            .map(|mistake| printable::text(self.at(mistake.line, &mistake.why).as_bytes()));
         AdminError::Settings(lines.chain(["nothing was changed".to_owned()]).collect())
     }
 }

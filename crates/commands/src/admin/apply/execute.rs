@@ -156,5 +156,8 @@ fn blame(step: &Step<'_>, why: String) -> Mistake {
             .find(|it| it.name.eq_ignore_ascii_case(word))?
             .line
     });
-    Mistake(line.unwrap_or(step.line), why)
+    Mistake {
+        line: line.unwrap_or(step.line),
+        why,
+    }
 }

@@ -52,12 +52,12 @@ fn cluster(wanted: &mut Wanted, node: &Node) -> Result<()> {
     let fields = node.fields(&["id", "settings"])?;
     let all = settings(fields)?;
     if let Some((name, it)) = all.iter().find(|it| may_be_secret(it.0)) {
-        return Err(Mistake(
-            it.1,
-            format!(
+        return Err(Mistake {
+            line: it.1,
+            why: format!(
                 "{name} is no broker setting, or may be a secret: set those with 'strandline configs set'"
             ),
-        ));
+        });
     }
     wanted.cluster = fields.get("settings").map(|it| (all, it.line));
     if let Some(id) = fields.get("id") {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strandline_client::{
     Client, Error, Result, Router, To, acls, check, incomplete, metadata_request, quotas, string,
 };
-use strandline_config::may_be_secret;
+use strandline_config::{ConfigSource, may_be_secret};
 use strandline_types::{AclOperation, Operations, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -21,14 +21,36 @@ const RESOURCES_PER_REQUEST: usize = 100;
 /// Kafka's type of a setting that is a string.
 const STRING: i8 = 2;
 
-/// A resource's title, Kafka's id of its type, and that of the source of its own values.
+/// A type of resource that has settings.
 #[derive(Clone, Copy)]
-struct Kind(&'static str, i8, i8);
+struct Kind {
+    title: &'static str,
+    /// Kafka's id of the type.
+    resource_type: i8,
+    /// The source of the resource's own values.
+    own_source: ConfigSource,
+}
 
-const TOPIC: Kind = Kind("topic", 2, 1);
-const BROKER: Kind = Kind("broker", 4, 2);
-const CLUSTER: Kind = Kind("the cluster", 4, 3);
-const GROUP: Kind = Kind("group", 32, 8);
+const TOPIC: Kind = Kind {
+    title: "topic",
+    resource_type: 2,
+    own_source: ConfigSource::Topic,
+};
+const BROKER: Kind = Kind {
+    title: "broker",
+    resource_type: 4,
+    own_source: ConfigSource::DynamicBroker,
+};
+const CLUSTER: Kind = Kind {
+    title: "the cluster",
+    resource_type: 4,
+    own_source: ConfigSource::DynamicDefaultBroker,
+};
+const GROUP: Kind = Kind {
+    title: "group",
+    resource_type: 32,
+    own_source: ConfigSource::Group,
+};
 
 /// Reads the sections of a file. `whole` has those of which the caller needs every entry.
 pub(super) async fn read(router: &Router, wanted: &Wanted, whole: &[Section]) -> Result<Live> {
@@ -110,9 +132,14 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
 
 /// Lists the resources that have settings, including those that the user may not describe.
 async fn names(router: &Router, kind: Kind) -> Result<Vec<String>> {
-    let request = ListConfigResourcesRequest::default().with_resource_types(vec![kind.1]);
+    let request =
+        ListConfigResourcesRequest::default().with_resource_types(vec![kind.resource_type]);
     let it = router.send(To::Controller, &request).await?;
-    check(&format!("the list of all {}s", kind.0), it.error_code, None)?;
+    check(
+        &format!("the list of all {}s", kind.title),
+        it.error_code,
+        None,
+    )?;
     Ok(it
         .config_resources
         .iter()
@@ -179,7 +206,7 @@ async fn describe(
     for some in names.chunks(RESOURCES_PER_REQUEST) {
         let resources = some.iter().map(|it| {
             DescribeConfigsResource::default()
-                .with_resource_type(kind.1)
+                .with_resource_type(kind.resource_type)
                 .with_resource_name(string(it))
                 .with_configuration_keys(None)
         });
@@ -187,7 +214,7 @@ async fn describe(
             .with_include_synonyms(true)
             .with_resources(resources.collect());
         for it in router.send(to, &request).await?.results {
-            let title = format!("the settings of {} {}", kind.0, it.resource_name);
+            let title = format!("the settings of {} {}", kind.title, it.resource_name);
             check(title.trim_end(), it.error_code, it.error_message.as_deref())?;
             all.insert(
                 it.resource_name.to_string(),
@@ -204,18 +231,23 @@ async fn describe(
 }
 
 /// A secret of the cluster never counts as its own value, so that no file has or removes it.
-fn setting(Kind(_, _, own): Kind, it: &DescribeConfigsResourceResult) -> Option<(String, Setting)> {
-    let is_secret = own == CLUSTER.2 && may_be_secret(&it.name);
-    let mut others = it.synonyms.iter().filter(|it| it.source != own);
+fn setting(kind: Kind, entry: &DescribeConfigsResourceResult) -> Option<(String, Setting)> {
+    let own = kind.own_source.wire();
+    let is_secret = kind.own_source == CLUSTER.own_source && may_be_secret(&entry.name);
+    let mut others = entry
+        .synonyms
+        .iter()
+        .filter(|synonym| synonym.source != own);
     let setting = Setting {
         value: if is_secret {
             String::new()
         } else {
-            it.value.as_ref()?.to_string()
+            entry.value.as_ref()?.to_string()
         },
-        is_own: it.config_source == own && !is_secret,
-        inherited: others.find_map(|it| Some(in_topic_unit(&it.name, it.value.as_ref()?))),
-        is_text: it.config_type == STRING,
+        is_own: entry.config_source == own && !is_secret,
+        inherited: others
+            .find_map(|synonym| Some(in_topic_unit(&synonym.name, synonym.value.as_ref()?))),
+        is_text: entry.config_type == STRING,
     };
-    Some((it.name.to_string(), setting))
+    Some((entry.name.to_string(), setting))
 }

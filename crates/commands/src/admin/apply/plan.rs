@@ -127,7 +127,7 @@ impl<'a> Plan<'a> {
     }
 
     fn check(&mut self, wanted: &Wanted, live: &Live, pruned: &[Section]) {
-        let mut wrong = |line: &usize, why| self.mistakes.push(Mistake(*line, why));
+        let mut wrong = |line: &usize, why| self.mistakes.push(Mistake { line: *line, why });
         if let Some((id, line)) = wanted
             .cluster_id
             .as_ref()
@@ -187,7 +187,7 @@ impl<'a> Plan<'a> {
         ];
         let sizes = sizes
             .into_iter()
-            .filter_map(|(name, it)| Some(size(name, None, it?)));
+            .filter_map(|(name, wanted)| wanted.map(|(count, line)| size(name, None, count, line)));
         let values = sizes
             .chain(differences(&topic.settings, &Described::new()))
             .collect();
@@ -201,18 +201,18 @@ impl<'a> Plan<'a> {
 
     fn change_topic(&mut self, name: &'a str, topic: &Topic, line: usize, live: &LiveTopic) {
         if let Some((_, line)) = topic.replicas.filter(|it| it.0 != live.replicas) {
-            self.mistakes.push(Mistake(line, format!("topic {name} has the replication factor {}, and apply moves no replicas: use 'strandline partitions move --replication-factor'", live.replicas)));
+            self.mistakes.push(Mistake { line, why: format!("topic {name} has the replication factor {}, and apply moves no replicas: use 'strandline partitions move --replication-factor'", live.replicas) });
         }
         match topic.partitions {
-            Some((count, line)) if count < live.partitions => self.mistakes.push(Mistake(
+            Some((count, line)) if count < live.partitions => self.mistakes.push(Mistake {
                 line,
-                format!(
+                why: format!(
                     "topic {name} has {} partitions, and cannot lose any",
                     live.partitions
                 ),
-            )),
+            }),
             Some((count, line)) if count > live.partitions => {
-                let values = vec![size("partitions", Some(live.partitions), (count, line))];
+                let values = vec![size("partitions", Some(live.partitions), count, line)];
                 self.push(Action::Change, Request::Grow(name, count), line, values);
             }
             _ => {}
@@ -389,7 +389,7 @@ fn differences(wanted: &Settings, live: &Described) -> Vec<Difference> {
     }))
 }
 
-fn size(name: &str, old: Option<i32>, (new, line): (i32, usize)) -> Difference {
+fn size(name: &str, old: Option<i32>, new: i32, line: usize) -> Difference {
     Difference {
         name: name.to_owned(),
         old: old.map(|it| it.to_string()),

@@ -113,7 +113,9 @@ fn a_mistake_names_its_line() {
         let found =
             file::parse(text).map_or_else(|it| it, |it| Plan::new(&it, &live, &[]).mistakes);
         assert!(
-            found.iter().any(|it| it.0 == line && it.1.contains(why)),
+            found
+                .iter()
+                .any(|mistake| mistake.line == line && mistake.why.contains(why)),
             "{text}: {found:?}"
         );
     }
@@ -125,7 +127,7 @@ fn aliases_share_settings_within_a_limit() {
     assert!(steps("topics: {t: {settings: {a.ms: 1000, b: 2.0}}}", shared, &[]).is_empty());
     let doubling = (1..99).map(|it| format!("x-{it}: &{it} [*{0}, *{0}]\n", it - 1));
     let found = file::parse(&format!("x-0: &0 a\n{}", String::from_iter(doubling)));
-    assert!(found.err().unwrap()[0].1.contains("128 MiB"));
+    assert!(found.err().unwrap()[0].why.contains("128 MiB"));
 }
 
 #[test]

@@ -12,7 +12,10 @@ const NODE_BYTES: usize = 64;
 
 /// What is wrong with a line. Lines count from 1.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Mistake(pub(super) usize, pub(super) String);
+pub(super) struct Mistake {
+    pub(super) line: usize,
+    pub(super) why: String,
+}
 
 pub(super) type Result<T> = std::result::Result<T, Mistake>;
 pub(super) type Map = BTreeMap<String, Node>;
@@ -36,7 +39,10 @@ enum Value {
 pub(super) fn parse(text: &str) -> Result<Node> {
     // The parser would take this for the end of the file.
     if let Some(at) = text.lines().position(|it| it.contains('\0')) {
-        return Err(Mistake(at + 1, "this line has a NUL character".to_owned()));
+        return Err(Mistake {
+            line: at + 1,
+            why: "this line has a NUL character".to_owned(),
+        });
     }
     let mut reader = Reader {
         parser: Parser::new_from_str(text),
@@ -49,12 +55,18 @@ pub(super) fn parse(text: &str) -> Result<Node> {
             return Err(node.wrong("a second document starts here: join them into one"));
         }
     }
-    root.ok_or_else(|| Mistake(1, "the file is empty".to_owned()))
+    root.ok_or_else(|| Mistake {
+        line: 1,
+        why: "the file is empty".to_owned(),
+    })
 }
 
 impl Node {
     pub(super) fn wrong(&self, why: impl Into<String>) -> Mistake {
-        Mistake(self.line, why.into())
+        Mistake {
+            line: self.line,
+            why: why.into(),
+        }
     }
 
     pub(super) fn is_null(&self) -> bool {
@@ -113,7 +125,10 @@ impl<'a> Reader<'a> {
         };
         let line = span.start.line();
         let before = self.bytes;
-        let wrong = |why: &str| Mistake(line, why.to_owned());
+        let wrong = |why: &str| Mistake {
+            line,
+            why: why.to_owned(),
+        };
         self.bytes += NODE_BYTES;
         if depth > MAX_DEPTH || self.bytes > MAX_BYTES {
             return Err(wrong(
@@ -179,10 +194,10 @@ impl<'a> Reader<'a> {
             } else {
                 ""
             };
-            Mistake(
-                it.marker().line(),
-                format!("this is not valid YAML: {}{hint}", it.info()),
-            )
+            Mistake {
+                line: it.marker().line(),
+                why: format!("this is not valid YAML: {}{hint}", it.info()),
+            }
         })
     }
 

@@ -1,4 +1,4 @@
-use strandline_config::{Machine, Reading, Sources};
+use strandline_config::{Machine, ReadOptions, Sources};
 
 use super::*;
 
@@ -24,10 +24,16 @@ fn choose(home: &Path, flags: &[&str]) -> Result<Choice, Vec<String>> {
         host_name: "box".into(),
         current_dir: home.into(),
     };
-    let [legacy, kafka] = [Meaning::Legacy, Meaning::Kafka].map(|meaning| {
+    let [legacy, kafka] = [Semantics::Legacy, Semantics::Kafka].map(|semantics| {
         let has_data = &has_data;
-        let (loaded, errors) =
-            BrokerConfig::read(&sources, &machine, Reading { meaning, has_data });
+        let (loaded, errors) = BrokerConfig::read(
+            &sources,
+            &machine,
+            ReadOptions {
+                semantics,
+                has_data,
+            },
+        );
         let errors = errors.iter().map(ToString::to_string).collect();
         Candidate { loaded, errors }
     });
@@ -48,30 +54,36 @@ fn home(dirs: &[(&str, bool)]) -> tempfile::TempDir {
 
 #[test]
 fn stored_metadata_decides_the_meaning() {
-    let meaning = |dirs: &[_], flags: &[_]| {
+    let semantics = |dirs: &[_], flags: &[_]| {
         Some(
             choose(home(dirs).path(), flags)
                 .ok()?
                 .loaded()
                 .config
-                .meaning,
+                .semantics,
         )
     };
-    assert_eq!(meaning(&[], &[]), Some(Meaning::Kafka));
-    assert_eq!(meaning(&[(OLD, true)], &[]), Some(Meaning::Kafka));
-    assert_eq!(meaning(&[(OLD, false)], &[]), Some(Meaning::Legacy));
-    assert_eq!(meaning(&[(OLD, false)], &[REFUSED]), Some(Meaning::Legacy));
-    assert_eq!(meaning(&[], &[REFUSED]), None);
-    assert_eq!(meaning(&[(NEW, true)], &[REFUSED, OBSERVER]), None);
-    assert_eq!(meaning(&[(OLD, false), (NEW, true)], &[]), None);
-    assert_eq!(meaning(&[("logs", true)], &["metadata.log.dir=logs"]), None);
+    assert_eq!(semantics(&[], &[]), Some(Semantics::Kafka));
+    assert_eq!(semantics(&[(OLD, true)], &[]), Some(Semantics::Kafka));
+    assert_eq!(semantics(&[(OLD, false)], &[]), Some(Semantics::Legacy));
+    assert_eq!(
+        semantics(&[(OLD, false)], &[REFUSED]),
+        Some(Semantics::Legacy)
+    );
+    assert_eq!(semantics(&[], &[REFUSED]), None);
+    assert_eq!(semantics(&[(NEW, true)], &[REFUSED, OBSERVER]), None);
+    assert_eq!(semantics(&[(OLD, false), (NEW, true)], &[]), None);
+    assert_eq!(
+        semantics(&[("logs", true)], &["metadata.log.dir=logs"]),
+        None
+    );
 }
 
 #[test]
 fn an_empty_node_follows_its_cluster() {
     let home = home(&[]);
     let refused = choose(home.path(), &[OBSERVER, REFUSED]).unwrap();
-    assert_eq!(refused.loaded().config.meaning, Meaning::Legacy);
+    assert_eq!(refused.loaded().config.semantics, Semantics::Legacy);
     assert!(refused.switch().unwrap_err()[0].contains("zookeeper.connect"));
     let older = choose(home.path(), &[OBSERVER])
         .unwrap()
@@ -86,5 +98,5 @@ fn an_observer_without_a_stored_image_keeps_its_meaning() {
     let home = home(&[(OLD, false)]);
     fs::remove_file(home.path().join(OLD).join("snapshots/1")).unwrap();
     let choice = choose(home.path(), &[OBSERVER]).unwrap();
-    assert_eq!(choice.loaded().config.meaning, Meaning::Legacy);
+    assert_eq!(choice.loaded().config.semantics, Semantics::Legacy);
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strandline_config::{
-    BrokerConfig, ClientAuth, ClientConfig, Loaded, Meaning, Reading, Sources,
+    BrokerConfig, ClientAuth, ClientConfig, Loaded, ReadOptions, Semantics, Sources,
 };
 
 use crate::{broker, errors, load, load_from, machine};
@@ -21,9 +21,16 @@ fn sources(file: &str, variables: &str) -> Sources {
     }
 }
 
-fn read(sources: &Sources, meaning: Meaning, used: &str) -> Loaded {
+fn read(sources: &Sources, semantics: Semantics, used: &str) -> Loaded {
     let has_data = &|dir: &Path| dir == Path::new(used);
-    let (loaded, errors) = BrokerConfig::read(sources, &machine(), Reading { meaning, has_data });
+    let (loaded, errors) = BrokerConfig::read(
+        sources,
+        &machine(),
+        ReadOptions {
+            semantics,
+            has_data,
+        },
+    );
     assert_eq!(errors.0, []);
     loaded
 }
@@ -129,7 +136,7 @@ fn a_setting_that_matters_is_refused_only_in_a_new_cluster() {
             errors(load_from(&sources)).concat().contains(fix),
             "{file}{variables}"
         );
-        assert_ne!(read(&sources, Meaning::Legacy, "").warnings, []);
+        assert_ne!(read(&sources, Semantics::Legacy, "").warnings, []);
     }
     broker(
         "zookeeper.connect=z:1\nzookeeper.connect=\nrsm.config.bucket=b\nstrandline.store.url=s3://abc",
@@ -151,7 +158,8 @@ fn none_of_kafkas_defaults_is_refused() {
 #[test]
 fn an_older_cluster_keeps_its_settings_and_gets_warnings() {
     let file = "\u{feff}num.partitions=2\nlog.dirs=/a\nlisteners=PLAINTEXT://:1\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1";
-    let Loaded { config, warnings } = read(&sources(file, "KAFKA_NODE_ID=x"), Meaning::Legacy, "");
+    let Loaded { config, warnings } =
+        read(&sources(file, "KAFKA_NODE_ID=x"), Semantics::Legacy, "");
     assert_eq!(
         (
             config.settings.num_partitions,
@@ -193,7 +201,7 @@ fn the_data_is_in_a_log_directory_and_never_moves() {
         ("log.dirs=/a\nmetadata.log.dir=/b", b, b),
         ("log.dirs=/a\nmetadata.log.dir=/a/m", "", "/a/m"),
     ] {
-        let config = read(&sources(file, ""), Meaning::Kafka, used).config;
+        let config = read(&sources(file, ""), Semantics::Kafka, used).config;
         assert_eq!(config.metadata_log_dir, Path::new(expected), "{file}");
     }
     assert_eq!(
@@ -257,7 +265,7 @@ fn a_container_with_only_kafkas_volume_is_refused_at_its_first_start() {
     assert!(errors(load_from(&image("")))[0].contains("STRANDLINE_DATA_DIR"));
     assert!(load_from(&image("STRANDLINE_DATA_DIR=/kafka/strandline.data")).is_ok());
     assert_eq!(
-        read(&image(""), Meaning::Kafka, "/ours/metadata")
+        read(&image(""), Semantics::Kafka, "/ours/metadata")
             .warnings
             .len(),
         1

@@ -1,7 +1,7 @@
 //! The cheap defaults of a tiered topic. `docs/operations/cost.md` gives their reasons.
 
 use crate::broker::BrokerConfig;
-use crate::lake::TableFormat;
+use crate::table_options::TableFormat;
 use crate::topic::inheritance::given;
 use crate::topic::{Overrides, TopicConfig, topic_setting};
 

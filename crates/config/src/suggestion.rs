@@ -6,7 +6,7 @@ const LONGEST_NAME: usize = 100;
 /// Returns the most similar of `names`, if any is close enough. A candidate must be within two
 /// edits of `name`, contain all its words, or be at least two thirds identical. An edit inserts,
 /// deletes or replaces a character, or swaps two adjacent ones.
-pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn suggest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Such a long name is not a typo, and comparing it would be expensive.
     if name.len() > LONGEST_NAME {
         return None;
@@ -43,17 +43,17 @@ mod tests {
     #[test]
     fn the_closest_name_is_found() {
         let names = || ["num.partitions", "log.retention.ms", "log.retention.bytes"].into_iter();
-        assert_eq!(nearest("num.partition", names()), Some("num.partitions"));
-        assert_eq!(nearest("NUM.PARTITIONS", names()), Some("num.partitions"));
+        assert_eq!(suggest("num.partition", names()), Some("num.partitions"));
+        assert_eq!(suggest("NUM.PARTITIONS", names()), Some("num.partitions"));
         assert_eq!(
-            nearest("log.retnetion.ms", names()),
+            suggest("log.retnetion.ms", names()),
             Some("log.retention.ms")
         );
-        assert_eq!(nearest("log.bytes", names()), Some("log.retention.bytes"));
-        assert_eq!(nearest("completely.else", names()), None);
-        assert_eq!(nearest("log", names()), None);
+        assert_eq!(suggest("log.bytes", names()), Some("log.retention.bytes"));
+        assert_eq!(suggest("completely.else", names()), None);
+        assert_eq!(suggest("log", names()), None);
         assert_eq!(
-            nearest("cask", ["acks"].into_iter()),
+            suggest("cask", ["acks"].into_iter()),
             Some("acks"),
             "a swap is one edit"
         );

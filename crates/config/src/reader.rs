@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::def::{DefaultValue, Setting};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
-use crate::nearest::nearest;
 use crate::secrets::{HIDDEN, hide_in_url};
+use crate::suggestion::suggest;
 use crate::value::{Field, Value};
 
 /// Generates a struct of typed settings and the table of their definitions from the same rows.
@@ -26,7 +26,7 @@ macro_rules! settings {
 
         impl $name {
             /// Reads every field and collects errors in `reader`.
-            pub(crate) fn read(reader: &mut $crate::table::Reader<'_>) -> Self {
+            pub(crate) fn read(reader: &mut $crate::reader::Reader<'_>) -> Self {
                 Self {
                     $( $field: {
                         const SETTING: $crate::def::Setting = $row;
@@ -121,7 +121,7 @@ pub(crate) fn parse_overrides(
             return Some(ConfigError::UnknownName {
                 name: quote(name),
                 origin: Origin::Request,
-                nearest: nearest(name, names).map(Into::into),
+                suggestion: suggest(name, names).map(Into::into),
             });
         };
         let allowed = setting.parse(text).err()?;
