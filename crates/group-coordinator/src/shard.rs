@@ -468,7 +468,7 @@ impl Machine for GroupShard {
         self.finish(effects)
     }
 
-    /// Takes the orders of share groups. The caller does this after each call that returns effects.
+    /// Takes the actions of share groups. The caller does this after each call that returns effects.
     fn take_actions(&mut self) -> Vec<StateAction> {
         std::mem::take(&mut self.actions)
     }

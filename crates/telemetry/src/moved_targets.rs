@@ -96,7 +96,6 @@ const MOVED: &[(&str, &[Move])] = &[
         "strandline_metadata",
         &[("quorum::upkeep", "quorum::background_tasks")],
     ),
-    ("strandline_node", &[("place", "location")]),
     (
         "strandline_tiering",
         &[

@@ -48,7 +48,7 @@ impl Metadata {
         self.member.submit(KeepOutcomes(outcomes)).await
     }
 
-    /// Moves the [`awaiting_lost_brokers`](crate::awaiting_lost_brokers) partitions to running brokers.
+    /// Moves the partitions that [wait for lost brokers](crate::awaiting_lost_brokers) to running brokers.
     pub async fn abandon(&self, gone: Vec<BrokerId>) -> Result<(), RequestError> {
         self.member.submit(Abandon(gone)).await
     }

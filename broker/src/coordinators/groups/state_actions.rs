@@ -16,7 +16,7 @@ use crate::share::states::ShareStates;
 /// Interval for checking whether the group coordinator was unloaded.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Carries out the order in the background, and reports its result to the shard.
+/// Carries out the action in the background, and reports its result to the shard.
 pub(super) fn start(
     shard: &Arc<Runtime<GroupShard>>,
     states: &Arc<ShareStates>,

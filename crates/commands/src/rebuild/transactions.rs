@@ -21,7 +21,7 @@ pub(super) enum TransactionOutcome {
     Committed,
 }
 
-/// The affected partitions, by fate and producer.
+/// The affected partitions, by outcome and producer.
 pub(super) type Outcomes = BTreeMap<(TransactionOutcome, ProducerId), BTreeSet<TopicPartition>>;
 
 /// A rebuilt partition, compared with the cut.

@@ -1,4 +1,4 @@
-//! Sequences a share group's actions to the share coordinator, and the request that waits for them.
+//! Sequences a share group's actions for the share coordinator, and the request that waits for them.
 //!
 //! **Consistency**: a group has one order in progress, so a creation cannot overtake a deletion.
 //! **Retries**: a failed action fails the waiting request. The group repeats creations and deletions

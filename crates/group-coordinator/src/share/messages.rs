@@ -1,4 +1,4 @@
-//! The requests of share groups, and their actions to the share coordinator.
+//! The requests of share groups, and their actions for the share coordinator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
