@@ -4,10 +4,12 @@
 
 use strandline_types::Retention;
 
-use crate::data_removal::DataRemoval;
+use crate::data_removal::{DataRemoval, RemovalKind};
 use crate::def::Setting;
 use crate::layers::Layers;
 use crate::topic::topic_setting;
+
+const ROLES: &str = "process.roles";
 
 /// Returns `true` if brokers register this broker setting by its name.
 pub(crate) fn is_registered(setting: &Setting) -> bool {
@@ -19,7 +21,7 @@ pub(crate) fn is_registered(setting: &Setting) -> bool {
 /// Returns the value that all brokers allow, if another broker makes it differ from `own`. The setting
 /// is a topic's, which inherits `own`, or a broker's.
 pub(crate) fn instead_of(setting: &Setting, own: &str, layers: &Layers) -> Option<String> {
-    if setting.data_removal == DataRemoval::Never {
+    if setting.data_removal == DataRemoval::Never || is_controllers_own(setting, layers) {
         return None;
     }
     let others = values_of_brokers(setting, layers);
@@ -34,6 +36,15 @@ pub(crate) fn instead_of(setting: &Setting, own: &str, layers: &Layers) -> Optio
         safest = values_of_brokers(delay, layers).iter().fold(safest, later);
     }
     (safest != own).then_some(safest)
+}
+
+/// Returns `true` if this node is only a controller, and the setting says what it gives up in a
+/// failover. As in Kafka, such a node's own file decides that, and the brokers' files need not have it.
+fn is_controllers_own(setting: &Setting, layers: &Layers) -> bool {
+    let mut removals = setting.data_removal.removals().iter();
+    removals.any(|removal| removal.kind == RemovalKind::Failover)
+        && layers.given.contains_key(ROLES)
+        && !layers.static_text(ROLES).contains("broker")
 }
 
 /// Returns the valid values that the brokers have registered. An older broker may register none.

@@ -74,6 +74,24 @@ fn the_safest_default_of_all_brokers_applies() {
     }
 }
 
+// H-12: as in Kafka, a user of separate controllers enables unclean elections in their files alone.
+#[test]
+fn a_separate_controller_decides_elections_by_its_own_file_but_not_compaction() {
+    let controller = broker_config([
+        "node.id=1",
+        "process.roles=controller",
+        "listeners=CONTROLLER://localhost:9093",
+        "controller.quorum.voters=1@localhost:9093",
+        "unclean.leader.election.enable=true",
+        "log.cleaner.delete.retention.ms=5",
+    ]);
+    let broker = broker_config([""; 0]).unwrap();
+    let controller = in_cluster(&controller.unwrap(), &[&broker]);
+    let value = |name| in_effect(&controller, broker_setting(name).unwrap());
+    assert_eq!(value("unclean.leader.election.enable"), "true");
+    assert_eq!(value("log.cleaner.delete.retention.ms"), "86400000");
+}
+
 // H-12
 #[test]
 fn the_shortest_maximum_lag_applies() {
