@@ -137,8 +137,10 @@ impl Broker {
 
     /// Returns `None` while this broker must not use its bucket for replication.
     pub(crate) fn usable_parcels(&self) -> Option<&Arc<Parcels>> {
-        let is_ours = self.replicas.tier().is_some_and(|it| !it.is_locked());
-        self.parcels.as_ref().filter(|it| is_ours && it.is_on())
+        let is_ours = self.replicas.tier().is_some_and(|tier| !tier.is_locked());
+        self.parcels
+            .as_ref()
+            .filter(|parcels| is_ours && parcels.is_on())
     }
 
     /// Returns the tests of new connections between the nodes.

@@ -106,7 +106,7 @@ fn parse(mut words: Vec<OsString>) -> Result<Command, clap::Error> {
     };
     if words
         .get(1)
-        .is_some_and(|it| is_file(&it.to_string_lossy()))
+        .is_some_and(|word| is_file(&word.to_string_lossy()))
     {
         words.insert(1, "server".into());
     }

@@ -54,8 +54,12 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) -> Arc<Console> {
 
 impl BrokerBackend {
     async fn call(&self, id: BrokerId, call: impl Call<Reply = Raw>) -> Result<Bytes, Refusal> {
-        let reused = self.idle.lock().extract_if(.., |it| it.0 == id).next();
-        let peers = reused.map_or_else(|| self.broker.peers(), |it| it.1);
+        let reused = self
+            .idle
+            .lock()
+            .extract_if(.., |entry| entry.0 == id)
+            .next();
+        let peers = reused.map_or_else(|| self.broker.peers(), |entry| entry.1);
         let reply = match peers.ask(id, &call, CALL_TIMEOUT).await {
             Ok(Raw(reply)) => Ok(reply),
             Err(pause @ Refusal::Throttled(_)) => Err(pause),
@@ -63,7 +67,7 @@ impl BrokerBackend {
         };
         let mut idle = self.idle.lock();
         if !matches!(reply, Err(Refusal::Unavailable(_)))
-            && idle.iter().filter(|it| it.0 == id).count() < MAX_IDLE_PER_BROKER
+            && idle.iter().filter(|entry| entry.0 == id).count() < MAX_IDLE_PER_BROKER
         {
             idle.push((id, peers));
         }
@@ -91,16 +95,16 @@ impl Backend for BrokerBackend {
 
     fn operations(&self, image: &Image, caller: &Caller, resource: Resource<'_>) -> Operations {
         let authorizer = self.broker.authorization.authorizer.as_ref();
-        authorizer.map_or(Operations::ALL, |it| {
-            it.operations(image.acls(), requester(caller), resource)
+        authorizer.map_or(Operations::ALL, |authorizer| {
+            authorizer.operations(image.acls(), requester(caller), resource)
         })
     }
 
     fn may_create_topics(&self, caller: &Caller) -> bool {
         let authorizer = self.broker.authorization.authorizer.as_ref();
         let image = self.broker.metadata.image();
-        authorizer.is_none_or(|it| {
-            it.allows_any(
+        authorizer.is_none_or(|authorizer| {
+            authorizer.allows_any(
                 image.acls(),
                 requester(caller),
                 AclOperation::Create,
@@ -139,8 +143,10 @@ impl Backend for BrokerBackend {
                     .positions
                     .chunk_by(|a, b| a.topic == b.topic)
                     .map(|same| {
-                        let (lag, lag_ms) =
-                            TopicLag::total(same.iter().map(|it| (it.lag(), it.lag_ms(now_ms))));
+                        let (lag, lag_ms) = TopicLag::total(
+                            same.iter()
+                                .map(|position| (position.lag(), position.lag_ms(now_ms))),
+                        );
                         TopicLag {
                             topic: same[0].topic.to_string(),
                             lag,
@@ -172,7 +178,7 @@ impl Backend for BrokerBackend {
     }
 
     fn import_lag_ms(&self) -> i64 {
-        crate::import::importer(&self.broker).map_or(0, |it| it.lag_seconds() * 1000)
+        crate::import::importer(&self.broker).map_or(0, |importer| importer.lag_seconds() * 1000)
     }
 
     fn zone_traffic(&self) -> TrafficTotals {

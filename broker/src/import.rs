@@ -69,7 +69,7 @@ pub(crate) async fn commit_all(broker: &Broker, groups: &[GroupOffsets]) -> Comm
                 {
                     clock.sleep(BACKOFF).await
                 }
-                result => return result.map_err(|it| it.to_string()),
+                result => return result.map_err(|error| error.to_string()),
             }
         }
     });
@@ -77,7 +77,10 @@ pub(crate) async fn commit_all(broker: &Broker, groups: &[GroupOffsets]) -> Comm
 }
 
 pub(crate) fn importer(broker: &Broker) -> Result<Arc<Importer>, Refusal> {
-    let importer = broker.importer.get().and_then(|it| it.upgrade());
+    let importer = broker
+        .importer
+        .get()
+        .and_then(|importer| importer.upgrade());
     importer.ok_or_else(|| unavailable("the broker is starting or stopping"))
 }
 
@@ -111,7 +114,7 @@ impl Backend for BrokerBackend {
         Box::pin(async {
             auto_create::create_internal(&self.broker, CONSUMER_OFFSETS_TOPIC)
                 .await
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
         })
     }
 
@@ -136,7 +139,7 @@ async fn commit(broker: &Broker, group: &GroupOffsets) -> Result<Committed, Grou
             topic
                 .partitions
                 .iter()
-                .map(|it| ((&topic.name, it.partition), it))
+                .map(|fetched| ((&topic.name, fetched.partition), fetched))
         })
         .collect();
     let mut topics = Vec::new();
@@ -145,29 +148,29 @@ async fn commit(broker: &Broker, group: &GroupOffsets) -> Result<Committed, Grou
         let Some(topic) = image
             .topics()
             .by_name(name)
-            .filter(|it| it.import().is_some())
+            .filter(|topic| topic.import().is_some())
         else {
             continue;
         };
         let changed = offsets
             .iter()
-            .filter(|it| match own.get(&(name, it.partition)) {
+            .filter(|wanted| match own.get(&(name, wanted.partition)) {
                 Some(own)
                     if own.leader_epoch != FetchedOffset::COPIED_EPOCH
-                        && own.offset > it.offset =>
+                        && own.offset > wanted.offset =>
                 {
                     result = Committed::IsAhead;
                     false
                 }
-                own => {
-                    own.is_none_or(|own| (own.offset, &own.metadata) != (it.offset, &it.metadata))
-                }
+                own => own.is_none_or(|own| {
+                    (own.offset, &own.metadata) != (wanted.offset, &wanted.metadata)
+                }),
             });
-        let partitions = Vec::from_iter(changed.map(|it| OffsetCommitPartition {
-            partition: it.partition,
-            offset: it.offset,
+        let partitions = Vec::from_iter(changed.map(|wanted| OffsetCommitPartition {
+            partition: wanted.partition,
+            offset: wanted.offset,
             leader_epoch: FetchedOffset::COPIED_EPOCH,
-            metadata: it.metadata.clone(),
+            metadata: wanted.metadata.clone(),
         }));
         topics.extend((!partitions.is_empty()).then(|| OffsetCommitTopic {
             name: name.clone(),
@@ -176,7 +179,13 @@ async fn commit(broker: &Broker, group: &GroupOffsets) -> Result<Committed, Grou
         }));
     }
     // Members refuse only their own topics.
-    for stored in join_all(topics.into_iter().map(|it| store(broker, &image, name, it))).await {
+    for stored in join_all(
+        topics
+            .into_iter()
+            .map(|topic| store(broker, &image, name, topic)),
+    )
+    .await
+    {
         match stored {
             Err(GroupError::UnknownMemberId) => result = Committed::HasMembers,
             other => other?,
@@ -209,8 +218,8 @@ async fn store(
         Reply::OffsetCommit(reply) if !reply.topics.is_empty() => reply
             .topics
             .iter()
-            .flat_map(|it| &it.partitions)
-            .find_map(|it| it.1)
+            .flat_map(|topic| &topic.partitions)
+            .find_map(|partition| partition.1)
             .map_or(Ok(()), Err),
         // A topic was just deleted or created again.
         _ => Err(GroupError::CoordinatorLoadInProgress),

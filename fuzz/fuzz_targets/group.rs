@@ -41,7 +41,11 @@ fuzz_target!(|data: &[u8]| {
 /// Reads the bytes as a share partition's stored state, and as acknowledgements.
 fn share(bytes: &[u8]) {
     let _ = StateLoader::default().feed(&[0; 24], Some(bytes));
-    let types: Vec<_> = bytes.iter().skip(16).map(|it| it.cast_signed()).collect();
+    let types: Vec<_> = bytes
+        .iter()
+        .skip(16)
+        .map(|byte| byte.cast_signed())
+        .collect();
     if let [first, last, ..] = bytes.as_chunks().0 {
         let _ = Acknowledgements::parse(
             [(

@@ -38,7 +38,10 @@ impl Authorizer {
 
     /// Returns `true` if the broker has registered an authorizer. None has below feature level 3.
     pub fn is_on(broker: &BrokerImage) -> bool {
-        broker.defaults.iter().any(|it| it.0 == Self::SETTING)
+        broker
+            .defaults
+            .iter()
+            .any(|setting| setting.0 == Self::SETTING)
     }
 
     /// Returns `true` if the cluster has ACLs, and each broker enforces them.
@@ -46,7 +49,7 @@ impl Authorizer {
         let mut brokers = image.cluster().brokers().peekable();
         image.acls().iter().next().is_some()
             && brokers.peek().is_some()
-            && brokers.all(|it| Self::is_on(it))
+            && brokers.all(|broker| Self::is_on(broker))
     }
 
     /// Creates an authorizer from the values of `super.users` and `allow.everyone.if.no.acl.found`.
@@ -133,11 +136,11 @@ fn covered(entry: &AclEntry) -> Operations {
     use AclOperation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
     match (entry.operation, entry.permission) {
         (All, _) => Operations::ALL,
-        (it @ (Read | Write | Delete | Alter), Permission::Allow) => {
-            Operations::of(&[it, Describe])
+        (operation @ (Read | Write | Delete | Alter), Permission::Allow) => {
+            Operations::of(&[operation, Describe])
         }
         (AlterConfigs, Permission::Allow) => Operations::of(&[AlterConfigs, DescribeConfigs]),
-        (it, _) => Operations::of(&[it]),
+        (operation, _) => Operations::of(&[operation]),
     }
 }
 

@@ -119,10 +119,14 @@ impl Metadata {
             return Ok(());
         };
         let image = self.image();
-        for it in credentials {
-            if image.scram().get(&it.user, it.mechanism).is_none() {
+        for credential in credentials {
+            if image
+                .scram()
+                .get(&credential.user, credential.mechanism)
+                .is_none()
+            {
                 tracing::warn!(
-                    user = it.user,
+                    user = credential.user,
                     "a credential from 'strandline format' was not stored, because the cluster already exists: add it with 'strandline users set'"
                 );
             }

@@ -42,7 +42,7 @@ impl LinkReports {
         self.reports
             .send_modify(|all| drop(all.insert(report.from, (clock.monotonic(), report))));
         let _ = clock
-            .timeout(HOLD, newest.wait_for(|it| *it != known))
+            .timeout(HOLD, newest.wait_for(|survey| *survey != known))
             .await;
         *self.newest.borrow()
     }
@@ -53,7 +53,7 @@ impl LinkReports {
         timeout: Duration,
         clock: &Clock,
     ) -> Vec<(BrokerId, Vec<BrokenLink>)> {
-        self.newest.send_modify(|it| *it += 1);
+        self.newest.send_modify(|survey| *survey += 1);
         let number = *self.newest.borrow();
         let now = clock.monotonic();
         let mut reports = self.reports.subscribe();
@@ -67,7 +67,9 @@ impl LinkReports {
             )
             .await;
         let all = self.reports.borrow();
-        let current = all.values().filter(|it| it.1.survey >= number);
-        current.map(|it| (it.1.from, it.1.broken.clone())).collect()
+        let current = all.values().filter(|entry| entry.1.survey >= number);
+        current
+            .map(|entry| (entry.1.from, entry.1.broken.clone()))
+            .collect()
     }
 }

@@ -262,7 +262,9 @@ async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> (String, Status
         for voter in voters {
             let status = fetch_status(peers, &voter.address, Duration::from_secs(1)).await;
             let status = status.filter(|status| status.has_quorum);
-            if let Some(found) = status.and_then(|it| Some((it.cluster_id.clone()?, it))) {
+            if let Some(found) =
+                status.and_then(|status| Some((status.cluster_id.clone()?, status)))
+            {
                 return found;
             }
             peers.suspect(&voter.address);

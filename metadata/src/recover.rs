@@ -40,7 +40,9 @@ pub async fn recover(dir: &Path, node_id: BrokerId) -> Result<Recovered, OpenErr
 /// Returns the cluster that a metadata directory belongs to. Creates no files.
 pub fn stored_cluster_id(dir: &Path) -> Option<String> {
     let text = std::fs::read_to_string(dir.join("meta.properties")).ok()?;
-    let id = text.lines().find_map(|it| it.strip_prefix("cluster.id="));
+    let id = text
+        .lines()
+        .find_map(|line| line.strip_prefix("cluster.id="));
     Some(id?.trim().to_owned())
 }
 

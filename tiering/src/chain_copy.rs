@@ -44,8 +44,8 @@ impl ChainFacts {
         let cleaned_end = manifest.cleaned_end();
         let end = manifest.end_offset().unwrap_or(0);
         let offsets = [manifest.log_start_offset, cleaned_end, end].map(i64::to_be_bytes);
-        let lists = manifest.sealed.iter().map(|it| it.uuid);
-        let ids = lists.chain(manifest.inline.iter().map(|it| it.uuid));
+        let lists = manifest.sealed.iter().map(|list| list.uuid);
+        let ids = lists.chain(manifest.inline.iter().map(|entry| entry.uuid));
         let add = |crc, id: uuid::Uuid| crc32c::crc32c_append(crc, id.as_bytes());
         Self {
             version: ids.fold(crc32c::crc32c(offsets.as_flattened()), add),
@@ -96,7 +96,9 @@ impl ChainCopy {
     /// Returns the aborted transactions that overlap `offsets`.
     pub fn aborted(&self, offsets: Range<Offset>) -> impl Iterator<Item = &AbortedTransaction> {
         let all = self.aborted.iter();
-        all.filter(move |it| it.last_offset >= offsets.start && it.first_offset < offsets.end)
+        all.filter(move |transaction| {
+            transaction.last_offset >= offsets.start && transaction.first_offset < offsets.end
+        })
     }
 
     /// Records that this version was the newest at `confirmed_ms`, and removes the objects of other versions. Blocks.
@@ -104,26 +106,26 @@ impl ChainCopy {
         let mut out = BytesMut::from(&MAGIC[..]);
         [VERSION, VERSION]
             .into_iter()
-            .for_each(|it| out.put_u16(it));
+            .for_each(|version| out.put_u16(version));
         out.put_u32(self.facts.version);
         out.put_u64(self.facts.bytes);
         [self.facts.cleaned_end, self.facts.end, confirmed_ms]
             .into_iter()
-            .for_each(|it| out.put_i64(it));
+            .for_each(|field| out.put_i64(field));
         out.put_u32(self.entries.len() as u32);
-        self.entries.iter().for_each(|it| it.encode(&mut out));
+        self.entries.iter().for_each(|entry| entry.encode(&mut out));
         out.put_u32(self.aborted.len() as u32);
-        for it in &self.aborted {
+        for transaction in &self.aborted {
             let fields = [
-                it.producer_id,
-                it.first_offset,
-                it.last_offset,
-                it.last_stable_offset,
+                transaction.producer_id,
+                transaction.first_offset,
+                transaction.last_offset,
+                transaction.last_stable_offset,
             ];
-            fields.into_iter().for_each(|it| out.put_i64(it));
+            fields.into_iter().for_each(|field| out.put_i64(field));
         }
         replace(&self.folder, STATE, &append_checksum(out))?;
-        let names = self.entries.iter().map(|it| it.uuid.to_string());
+        let names = self.entries.iter().map(|entry| entry.uuid.to_string());
         let needed: HashSet<_> = names.chain([STATE.to_owned()]).collect();
         for file in fs::read_dir(&self.folder)? {
             let file = file?;
@@ -183,8 +185,8 @@ impl ChainCopy {
             let later = self
                 .entries
                 .iter()
-                .filter(|it| it.last_offset >= offsets.start);
-            for entry in later.take_while(|it| it.base_offset < offsets.end) {
+                .filter(|entry| entry.last_offset >= offsets.start);
+            for entry in later.take_while(|entry| entry.base_offset < offsets.end) {
                 if !entry.is_gap() && !reading.add(&self.folder, entry)? {
                     break;
                 }
@@ -238,7 +240,8 @@ impl Reading {
                     return Ok(false);
                 }
                 read.parts.push(batch.to_bytes());
-                (read.size_in_bytes, read.end_offset) = (size, header.next_offset());
+                read.size_in_bytes = size;
+                read.end_offset = header.next_offset();
             }
             at = end;
         }

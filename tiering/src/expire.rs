@@ -134,18 +134,18 @@ impl ExpirePlan {
         manifest: &Manifest,
         marks: &[Option<Bookmark>],
     ) -> Option<Self> {
-        let Some(list) = manifest.sealed.iter().find(|it| !self.skips(it)) else {
-            manifest.inline.iter().all(|it| self.removes(it));
+        let Some(list) = manifest.sealed.iter().find(|list| !self.skips(list)) else {
+            manifest.inline.iter().all(|entry| self.removes(entry));
             return Some(self);
         };
-        let applies = |it: &&Bookmark| {
-            it.list == (list.uuid, list.removed) && it.base_offset <= self.log_start_offset
+        let applies = |mark: &&Bookmark| {
+            mark.list == (list.uuid, list.removed) && mark.base_offset <= self.log_start_offset
         };
         let next = match marks
             .iter()
             .flatten()
             .filter(applies)
-            .max_by_key(|it| it.base_offset)
+            .max_by_key(|mark| mark.base_offset)
         {
             Some(mark) => {
                 self.skip(mark.segments, mark.bytes);
@@ -173,7 +173,7 @@ impl Bookmark {
         Self {
             list: (list.uuid, list.removed),
             segments: passed.len() as u64,
-            bytes: passed.iter().map(|it| it.log_bytes).sum(),
+            bytes: passed.iter().map(|entry| entry.log_bytes).sum(),
             base_offset: next.base_offset,
             next: next.into(),
         }

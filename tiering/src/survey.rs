@@ -55,7 +55,7 @@ impl RemoteTier {
                     own.extend(
                         new.keys
                             .relative(&object.key)
-                            .map(|it| fingerprint(it, object.size)),
+                            .map(|name| fingerprint(name, object.size)),
                     );
                     let add = |known: &mut SurveyedPartition| {
                         known.bytes += object.size;

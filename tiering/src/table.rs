@@ -101,8 +101,8 @@ pub struct TableState {
 impl TableState {
     /// Returns the size of the current files.
     pub fn size_in_bytes(&self) -> u64 {
-        let present = self.files.iter().filter(|it| !it.is_lost);
-        present.map(|it| it.bytes).sum()
+        let present = self.files.iter().filter(|file| !file.is_lost);
+        present.map(|file| file.bytes).sum()
     }
 
     /// Returns the state in a manifest, or `None` if the partition has no table.
@@ -174,8 +174,9 @@ impl TableState {
     /// Returns the successor in which the staged files may be copied more than once.
     pub(crate) fn with_repeatable_copies(&self) -> Self {
         let mut next = self.successor();
-        for file in next.files.iter_mut().filter(|it| self.is_staged(it)) {
-            (file.version, file.is_reopened) = (next.version, file.stays_staged);
+        for file in next.files.iter_mut().filter(|file| self.is_staged(file)) {
+            file.version = next.version;
+            file.is_reopened = file.stays_staged;
         }
         next
     }

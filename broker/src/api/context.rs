@@ -104,12 +104,14 @@ impl RequestContext {
     pub(super) fn warn_if_broker(&self, tagged: &BTreeMap<i32, Bytes>) {
         static DENIAL_LOG: Throttle = Throttle::new(60_000);
         let image = self.broker.metadata.image();
-        let sender = tagged.get(&SENDER_TAG).and_then(|it| Sender::decode(it));
-        let is_registered = |it: &Sender| {
+        let sender = tagged
+            .get(&SENDER_TAG)
+            .and_then(|bytes| Sender::decode(bytes));
+        let is_registered = |sender: &Sender| {
             image
                 .cluster()
-                .broker(it.broker_id)
-                .is_some_and(|broker| it.is(broker))
+                .broker(sender.broker_id)
+                .is_some_and(|broker| sender.is(broker))
         };
         if let Some(sender) = sender.filter(is_registered)
             && let Some(suppressed) = DENIAL_LOG.pass(self.broker.clock.monotonic_ms())

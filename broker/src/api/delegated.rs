@@ -23,7 +23,7 @@ pub(super) async fn answer(
     broker: &Broker,
     AskConsole(Raw(question)): AskConsole,
 ) -> Result<Raw, Refusal> {
-    let console = broker.console.get().and_then(|it| it.upgrade());
+    let console = broker.console.get().and_then(|console| console.upgrade());
     let console = console.ok_or_else(|| unavailable("the broker is starting or stopping"))?;
     console.answer(&question).await.map(Raw)
 }
@@ -63,7 +63,7 @@ pub(super) async fn collect(broker: &Broker, outcome: Outcome) -> Result<Raw, Re
         Outcome::NoResponse => return Err(unavailable("the request has no response")),
         Outcome::Close(why) => return Err(unavailable(why)),
     };
-    let frame = match parts.iter().any(|it| matches!(it, Part::File(_))) {
+    let frame = match parts.iter().any(|part| matches!(part, Part::File(_))) {
         true => broker
             .io
             .run(move || join(&parts))
@@ -76,6 +76,6 @@ pub(super) async fn collect(broker: &Broker, outcome: Outcome) -> Result<Raw, Re
 
 fn join(parts: &[Part]) -> std::io::Result<Bytes> {
     let mut frame = Vec::new();
-    parts.iter().try_for_each(|it| it.copy_to(&mut frame))?;
+    parts.iter().try_for_each(|part| part.copy_to(&mut frame))?;
     Ok(frame.into())
 }

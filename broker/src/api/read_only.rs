@@ -129,7 +129,7 @@ impl RequestContext {
             false => image.topics().by_id(id),
         };
         replay
-            .partition(topic.filter(|it| !it.name().is_internal())?, index)
+            .partition(topic.filter(|topic| !topic.name().is_internal())?, index)
             .ok()
     }
 }

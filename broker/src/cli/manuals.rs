@@ -18,7 +18,10 @@ fn write_man_pages(command: &Command, folder: &Path) {
     let source = format!("strandline {}", env!("CARGO_PKG_VERSION"));
     let page = Man::new(command.clone()).source(source);
     page.generate_to(folder).unwrap();
-    for subcommand in command.get_subcommands().filter(|it| !it.is_hide_set()) {
+    for subcommand in command
+        .get_subcommands()
+        .filter(|subcommand| !subcommand.is_hide_set())
+    {
         write_man_pages(subcommand, folder);
     }
 }

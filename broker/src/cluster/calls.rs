@@ -32,10 +32,13 @@ impl Broker {
         if id == self.node_id {
             return call.run(self).await;
         }
-        peers.ask(id, &call, timeout).await.map_err(|it| match it {
-            Refusal::Unavailable(why) => unavailable(format_args!("broker {id}: {why}")),
-            other => other,
-        })
+        peers
+            .ask(id, &call, timeout)
+            .await
+            .map_err(|refusal| match refusal {
+                Refusal::Unavailable(why) => unavailable(format_args!("broker {id}: {why}")),
+                other => other,
+            })
     }
 
     /// Calls all live brokers.

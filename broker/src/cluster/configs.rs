@@ -53,7 +53,7 @@ fn validate_topic(
 ) -> Result<ConfigMap, ConfigErrors> {
     let wanted = &TopicConfig::with_place_of_compaction(previous, wanted, broker, kind(name));
     // If the topic only inherits its tiering, the handler has asked the leaders whether records would go.
-    let compared = previous.filter(|it| TopicConfig::asks_for_tiering(it));
+    let compared = previous.filter(|settings| TopicConfig::asks_for_tiering(settings));
     let after = TopicConfig::resolve_change(compared, wanted, broker, kind(name))?;
     let mut stored = wanted.clone();
     // H-1: only the topic's own settings let tiered records go.
@@ -115,7 +115,7 @@ fn without_own_min_in_sync(
         Some(value)
             if !current
                 .iter()
-                .any(|it| it.value.as_deref() == Some(value.trim())) =>
+                .any(|setting| setting.value.as_deref() == Some(value.trim())) =>
         {
             Err(RequestError::InvalidConfig(format!(
                 "{NAME} cannot be set for one broker: set it cluster-wide or on a topic"

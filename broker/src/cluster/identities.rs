@@ -76,8 +76,11 @@ pub(crate) fn inter_broker_listener<'c>(
     config: &'c BrokerConfig,
 ) -> Option<&'c str> {
     let has_others = broker.metadata.image().cluster().brokers().count() > 1;
-    let mut names = config.listeners.iter().map(|it| it.name.as_str());
-    names.find(|it| has_others && config.connects_through(it))
+    let mut names = config
+        .listeners
+        .iter()
+        .map(|listener| listener.name.as_str());
+    names.find(|name| has_others && config.connects_through(name))
 }
 
 /// Returns `None` for a listener without SASL.
@@ -105,13 +108,20 @@ fn from_settings(broker: &Broker) -> Identity {
     let secret = config.strandline.cluster_secret.as_ref();
     Identity {
         user: to_brokers.and_then(user),
-        mechanism: to_brokers.and_then(|it| Some(login(&config, it)?.mechanism().to_owned())),
+        mechanism: to_brokers
+            .and_then(|listener| Some(login(&config, listener)?.mechanism().to_owned())),
         address: None,
         controller_user: match to_voters {
-            _ if config.voters.iter().all(|it| it.node_id == broker.node_id) => None,
+            _ if config
+                .voters
+                .iter()
+                .all(|voter| voter.node_id == broker.node_id) =>
+            {
+                None
+            }
             Some(name) => user(name),
             None => secret
-                .is_none_or(|it| it.expose().is_empty())
+                .is_none_or(|secret| secret.expose().is_empty())
                 .then(anonymous),
         },
     }

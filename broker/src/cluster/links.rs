@@ -112,8 +112,11 @@ impl Links {
 
     fn other_brokers(&self) -> Vec<BrokerId> {
         let image = self.metadata.image();
-        let alive = image.cluster().brokers().filter(|it| it.is_alive());
-        alive.map(|it| it.id).filter(|id| *id != self.me).collect()
+        let alive = image.cluster().brokers().filter(|broker| broker.is_alive());
+        alive
+            .map(|broker| broker.id)
+            .filter(|id| *id != self.me)
+            .collect()
     }
 
     async fn ask_brokers(&self) -> Vec<(BrokerId, Vec<BrokenLink>)> {

@@ -169,14 +169,17 @@ impl Peers {
         let mut clients = self.clients.lock();
         let known = clients.get_mut(&id);
         let known = known.filter(|(client, _)| client.is_for(host, *port, tls.is_some(), has_sasl));
-        if let Some((client, _)) = known.as_ref().filter(|it| Arc::ptr_eq(&it.1, &config)) {
+        if let Some((client, _)) = known
+            .as_ref()
+            .filter(|entry| Arc::ptr_eq(&entry.1, &config))
+        {
             return Ok(Arc::clone(client));
         }
         let login = has_sasl.then(|| NodeLogin::load(&config, &listener.name));
         let login = login
             .transpose()
             .map_err(|error| CallError::NotSent(error.to_string()))?;
-        if let Some((client, matched)) = known.filter(|it| it.0.logs_in_as(login.as_ref())) {
+        if let Some((client, matched)) = known.filter(|entry| entry.0.logs_in_as(login.as_ref())) {
             *matched = config;
             return Ok(Arc::clone(client));
         }

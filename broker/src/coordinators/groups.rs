@@ -135,7 +135,7 @@ impl GroupCoordinators {
     pub(crate) fn lowered_offsets(&self) -> Vec<(Arc<str>, (TopicId, i32), Offset)> {
         let shards = self.current_shards().into_iter();
         shards
-            .flat_map(|it| it.read(GroupShard::lowered_offsets))
+            .flat_map(|shard| shard.read(GroupShard::lowered_offsets))
             .collect()
     }
 

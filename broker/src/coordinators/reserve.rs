@@ -9,8 +9,11 @@ use strandline_types::TRANSACTION_STATE_TOPIC;
 /// Returns `true` if the records only begin or extend transactions, and the disk has no room for that.
 pub(super) fn must_wait(partition: &Partition, records: &[CoordinatorRecord]) -> bool {
     let ends_none = |record: &CoordinatorRecord| {
-        let transaction = record.value.as_deref().and_then(|it| decode_value(it).ok());
-        transaction.is_none_or(|it| matches!(it.state, Empty | Ongoing))
+        let transaction = record
+            .value
+            .as_deref()
+            .and_then(|value| decode_value(value).ok());
+        transaction.is_none_or(|transaction| matches!(transaction.state, Empty | Ongoing))
     };
     partition.log.disk().has_room_only_for_ends()
         && partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC

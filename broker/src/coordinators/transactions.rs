@@ -113,7 +113,7 @@ impl TransactionCoordinators {
         self.shards
             .all()
             .iter()
-            .for_each(|it| self.rewinds.tell(it));
+            .for_each(|shard| self.rewinds.tell(shard));
     }
 
     /// Adds what the coordinators know to the answers. Skips the partitions of `__transaction_state` in
@@ -129,12 +129,15 @@ impl TransactionCoordinators {
         shards.retain(|shard| {
             !skipped.contains(&shard.partition.id.partition)
                 && strandline_hosting::Leader::of(&shard.partition).is_high_watermark_current()
-                && shard.read(|it| it.has_applied(image.rewind_history().last_stamp()))
+                && shard.read(|state| state.has_applied(image.rewind_history().last_stamp()))
                 && rewinds::answer(shard, &image, questions, answers)
                     .inspect_err(|error| tracing::warn!(partition = %shard.partition.id, %error, "cannot read the outcomes of past transactions"))
                     .is_ok()
         });
-        shards.iter().map(|it| it.partition.id.partition).collect()
+        shards
+            .iter()
+            .map(|shard| shard.partition.id.partition)
+            .collect()
     }
 
     /// Returns the format version of the values in `__transaction_state`. The flexible format

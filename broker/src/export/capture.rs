@@ -69,11 +69,12 @@ impl Brokers {
     pub(super) fn attempt(&self) -> Attempt<'_> {
         let image = self.metadata.image();
         let unfenced = image.cluster().unfenced_brokers();
-        let members = unfenced.filter(|it| !it.health.is_unreachable || it.id == self.node_id);
+        let members =
+            unfenced.filter(|broker| !broker.health.is_unreachable || broker.id == self.node_id);
         Attempt {
             brokers: self,
             id: strandline_env::random(),
-            members: members.map(|it| it.id).collect(),
+            members: members.map(|broker| broker.id).collect(),
             hold: USUAL_HOLD,
             is_partial: false,
         }
@@ -95,12 +96,19 @@ impl Attempt<'_> {
             .features()
             .level(METADATA_VERSION);
         let may_lack_brokers = may_lack_brokers && level >= REWIND_LEVEL;
-        if let Some(Err(why)) = responses.iter().find(|it| it.is_err() && !may_lack_brokers) {
+        if let Some(Err(why)) = responses
+            .iter()
+            .find(|response| response.is_err() && !may_lack_brokers)
+        {
             return Err(why.clone());
         }
         self.is_partial = responses.iter().any(Result::is_err);
-        let members = self.members.iter().zip(responses).filter(|it| it.1.is_ok());
-        self.members = members.map(|it| *it.0).collect();
+        let members = self
+            .members
+            .iter()
+            .zip(responses)
+            .filter(|member| member.1.is_ok());
+        self.members = members.map(|member| *member.0).collect();
         // A hold lasts for four round trips to the slowest broker.
         let expected = 4 * host.clock.since(began);
         self.hold = (2 * expected.max(*self.brokers.last_hold.lock())).clamp(USUAL_HOLD, MAX_HOLD);
@@ -125,8 +133,8 @@ impl Attempt<'_> {
                 .members
                 .iter()
                 .zip(&replies)
-                .filter(|it| it.1.has_tails)
-                .map(|it| *it.0)
+                .filter(|member| member.1.has_tails)
+                .map(|member| *member.0)
                 .collect(),
             image,
         })
@@ -158,7 +166,8 @@ impl Attempt<'_> {
     pub(super) async fn on_each(&self, mut step: impl FnMut(BrokerId) -> Step) -> Vec<Response> {
         let calls = self.members.iter().map(|id| self.call(*id, step(*id)));
         let responses = self.members.iter().zip(join_all(calls).await);
-        let named = responses.map(|(id, it)| it.map_err(|why| format!("broker {id}: {why}")));
+        let named =
+            responses.map(|(id, response)| response.map_err(|why| format!("broker {id}: {why}")));
         named.collect()
     }
 
@@ -167,7 +176,7 @@ impl Attempt<'_> {
         &self,
         steps: impl Iterator<Item = (BrokerId, Step)>,
     ) -> Vec<(BrokerId, Reply)> {
-        let steps = steps.filter(|it| self.members.contains(&it.0));
+        let steps = steps.filter(|step| self.members.contains(&step.0));
         let calls = steps.map(async |(id, step)| Some((id, self.call(id, step).await.ok()?)));
         join_all(calls).await.into_iter().flatten().collect()
     }
@@ -193,7 +202,9 @@ impl Attempt<'_> {
 fn leaderships(image: &Image) -> u64 {
     let all = image.topics().iter().flat_map(|topic| {
         let partitions = (0..).zip(topic.partitions());
-        partitions.map(|(index, it)| messages::leadership(topic.id(), index, it.leader_epoch))
+        partitions.map(|(index, partition)| {
+            messages::leadership(topic.id(), index, partition.leader_epoch)
+        })
     });
     all.fold(0, u64::wrapping_add)
 }

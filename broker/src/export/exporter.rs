@@ -225,7 +225,9 @@ impl Exporter<'_> {
             Step::Write { cut, logs, tails }
         };
         let responses = attempt.on_each(write).await;
-        let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
+        let failure = responses
+            .iter()
+            .find_map(|response| response.as_ref().err().cloned());
         let replies = responses.into_iter().flatten().collect();
         let next = next_cut::combine(&capture.image, &newest.cut, newest.confirmed_ms, replies);
         self.brokers
@@ -301,7 +303,9 @@ impl Exporter<'_> {
                 .erasures
                 .push_back(own.host.clock.now_ms().saturating_add(delay_ms));
         }
-        (newest.confirmed_ms, newest.records, newest.cut) = (cut.taken_ms, records, cut);
+        newest.confirmed_ms = cut.taken_ms;
+        newest.records = records;
+        newest.cut = cut;
         Ok(())
     }
 

@@ -50,13 +50,14 @@ async fn take(brokers: &Brokers) -> Result<Vec<(String, String)>, ExportFailure>
     let own = &brokers.own;
     let image = brokers.metadata.image();
     let unusable = || ExportFailure::Brokers("the broker cannot use the bucket".to_owned());
-    let tier = own.host.replicas.tier().filter(|it| !it.is_locked());
+    let tier = own.host.replicas.tier().filter(|tier| !tier.is_locked());
     let (tier, catalogue) = tier.zip(own.catalogue.as_ref()).ok_or_else(unusable)?;
     let identity = tier
         .find_identity()
         .await
-        .map_err(|it| ExportFailure::Brokers(it.to_string()))?;
-    let identity = identity.filter(|it| image.bucket().is_some_and(|known| known.id == it.id));
+        .map_err(|error| ExportFailure::Brokers(error.to_string()))?;
+    let identity =
+        identity.filter(|identity| image.bucket().is_some_and(|known| known.id == identity.id));
     let exporter = Exporter {
         brokers,
         catalogue,
@@ -67,5 +68,5 @@ async fn take(brokers: &Brokers) -> Result<Vec<(String, String)>, ExportFailure>
     if exporter.export(&mut newest, false).await.is_err() {
         exporter.export(&mut newest, true).await?;
     }
-    Ok(newest.map_or_else(Vec::new, |it| next_cut::unexported(&it.cut, &image)))
+    Ok(newest.map_or_else(Vec::new, |newest| next_cut::unexported(&newest.cut, &image)))
 }

@@ -31,7 +31,10 @@ pub(super) async fn report_ends(
 
 /// Executes the step `Covered`. A late step must not remove the logs of a later deletion.
 pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64, Vec<Offset>)>) {
-    let covered: HashMap<_, _> = covered.into_iter().map(|it| ((it.0, it.1), it.2)).collect();
+    let covered: HashMap<_, _> = covered
+        .into_iter()
+        .map(|topic| ((topic.0, topic.1), topic.2))
+        .collect();
     let end_in_cut = |id, index: i32| {
         let since_ms = host.controller.image().undo().topic(id)?.window.since_ms;
         covered

@@ -28,13 +28,14 @@ pub(super) fn combine(image: &Image, old: &Cut, confirmed_ms: i64, replies: Vec<
     let mut objects = old.objects.clone();
     let mut updates = HashMap::new();
     for reply in replies {
-        objects.extend(reply.objects.iter().map(|it| (it.id, *it)));
+        objects.extend(reply.objects.iter().map(|object| (object.id, *object)));
         let all = reply.updates.into_iter();
-        updates.extend(all.map(|(id, index, it)| ((id, index), it)));
+        updates.extend(all.map(|(id, index, update)| ((id, index), update)));
     }
     let mut tail = |key, log: &ExportedLog| {
-        let is_valid =
-            |it: &Update| invariants::check_update(log, it, &objects, old.number + 1).is_ok();
+        let is_valid = |update: &Update| {
+            invariants::check_update(log, update, &objects, old.number + 1).is_ok()
+        };
         updates.remove(&key).filter(is_valid)
     };
     let mut topics = kept_topics(image, old, confirmed_ms, &mut tail);
@@ -69,12 +70,12 @@ pub(super) fn combine(image: &Image, old: &Cut, confirmed_ms: i64, replies: Vec<
         topics.insert(topic.id(), ExportedTopic { name, partitions });
     }
     for (id, topic) in &old.topics {
-        let count = topics.get(id).map(|it| it.partitions.len());
+        let count = topics.get(id).map(|exported| exported.partitions.len());
         let mut dropped = topic.partitions.iter().skip(count.unwrap_or(0));
         if count.is_none() && was_removed(image, *id) {
             erased.extend(dropped.flat_map(objects_of));
         } else if dropped
-            .any(|it| it.content != Content::Nothing && it.end_offset > it.log_start_offset)
+            .any(|log| log.content != Content::Nothing && log.end_offset > log.log_start_offset)
         {
             set_back.push(topic.name.to_string());
         }
@@ -104,12 +105,12 @@ fn apply(log: &ExportedLog, update: Update, erased: &mut HashSet<ObjectId>) -> E
     let kept: HashSet<_> = next
         .pieces
         .iter()
-        .map(|it| (it.object, it.position))
+        .map(|piece| (piece.object, piece.position))
         .collect();
     let dropped = exported
         .iter()
-        .filter(|it| !kept.contains(&(it.object, it.position)));
-    erased.extend(dropped.map(|it| it.object));
+        .filter(|piece| !kept.contains(&(piece.object, piece.position)));
+    erased.extend(dropped.map(|piece| piece.object));
     next
 }
 
@@ -124,7 +125,10 @@ fn kept_topics(
     confirmed_ms: i64,
     tail: &mut impl FnMut((TopicId, i32), &ExportedLog) -> Option<Update>,
 ) -> BTreeMap<TopicId, ExportedTopic> {
-    let kept = image.undo().topics().filter(|it| !it.window.is_purging);
+    let kept = image
+        .undo()
+        .topics()
+        .filter(|topic| !topic.window.is_purging);
     let kept = kept.filter_map(|kept| {
         let source = || old.topics.get(&kept.source?);
         let found = old.topics.get(&kept.topic_id).or_else(source).cloned();
@@ -165,10 +169,13 @@ fn finish(
     let rewind_history = image.rewind_history();
     let is_whole = if rewind_history
         .unserved_since(id, index)
-        .is_some_and(|it| log.is_final_in(it))
+        .is_some_and(|since_epoch| log.is_final_in(since_epoch))
     {
         // It was deleted again before its undelete had finished.
-        log.complete_ms >= rewind_history.restored(id).map(|it| it.deleted_ms)
+        log.complete_ms
+            >= rewind_history
+                .restored(id)
+                .map(|restored| restored.deleted_ms)
     } else if let Some(update) = update {
         // A holder that has lost records must not replace those of the cut.
         let is_longer = !update.goes_back && update.log.end_offset >= log.end_offset;
@@ -185,7 +192,8 @@ fn finish(
         return;
     };
     let deleted_ms = kept.window.since_ms;
-    (log.leader_epoch, log.is_final) = (Some(epoch), true);
+    log.leader_epoch = Some(epoch);
+    log.is_final = true;
     log.complete_ms = if is_whole {
         Some(deleted_ms)
     } else {
@@ -197,8 +205,8 @@ fn finish(
 fn was_removed(image: &Image, id: TopicId) -> bool {
     let is_known = image.topics().was_removed(id) || image.undo().topic(id).is_some();
     // The kept copy of a compacted topic has an id that no topic ever had.
-    let live = image.topics().iter().map(|it| it.id());
-    let deleted = image.undo().topics().map(|it| it.topic_id);
+    let live = image.topics().iter().map(|topic| topic.id());
+    let deleted = image.undo().topics().map(|topic| topic.topic_id);
     let mut sources = live.chain(deleted).chain(image.topics().removed());
     is_known || sources.any(|source| is_copy_of(id, source))
 }

@@ -136,7 +136,9 @@ impl Participant {
     ) -> Response {
         match step {
             Step::Begin => self.begin(id),
-            Step::Hold if is_partial => self.with(id, |it| it.holds = Some(Vec::new()))?,
+            Step::Hold if is_partial => {
+                self.with(id, |attempt| attempt.holds = Some(Vec::new()))?
+            }
             Step::Offsets if is_partial => {}
             Step::Records if is_partial => self.capture_without_transactions(id)?,
             Step::Hold => self.hold(
@@ -210,13 +212,20 @@ impl Participant {
     fn hold(self: &Arc<Self>, id: u64, limit: Duration) -> Result<(), String> {
         let led = self.led(|topic| topic == TRANSACTION_STATE_TOPIC);
         self.with(id, |attempt| {
-            attempt.holds = Some(led.iter().map(|it| it.hold_commits()).collect());
-            let expire =
-                move |this: &Self| drop(this.with(id, |it| it.holds.take_if(|it| !it.is_empty())));
+            attempt.holds = Some(
+                led.iter()
+                    .map(|partition| partition.hold_commits())
+                    .collect(),
+            );
+            let expire = move |this: &Self| {
+                drop(this.with(id, |attempt| {
+                    attempt.holds.take_if(|holds| !holds.is_empty())
+                }))
+            };
             attempt.timers.push(self.after(limit, expire));
             let captured = led
                 .into_iter()
-                .filter_map(|it| Captured::take(it, &self.host));
+                .filter_map(|partition| Captured::take(partition, &self.host));
             attempt.add(captured.collect());
         })
     }
@@ -224,7 +233,7 @@ impl Participant {
     fn capture(&self, id: u64, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
         let wanted = self.led(is_wanted).into_iter();
         let captured = wanted
-            .filter_map(|it| Captured::take(it, &self.host))
+            .filter_map(|partition| Captured::take(partition, &self.host))
             .collect();
         self.with(id, |attempt| attempt.add(captured))
     }
@@ -232,34 +241,40 @@ impl Participant {
     fn capture_without_transactions(&self, id: u64) -> Result<(), String> {
         let led = self.led(|topic| !is_internal_topic(topic)).into_iter();
         // The check follows the capture, so that it sees each transaction below the captured offsets.
-        let captured = led.filter_map(|it| Captured::take(it, &self.host));
-        let captured = captured.filter(|it| !it.has_transactions()).collect();
+        let captured = led.filter_map(|partition| Captured::take(partition, &self.host));
+        let captured = captured
+            .filter(|captured| !captured.has_transactions())
+            .collect();
         self.with(id, |attempt| attempt.add(captured))
     }
 
     fn led(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<LedPartition> {
         let led = self.host.replicas.led();
-        let wanted = led.iter().filter(|it| is_wanted(it.id.topic.as_str()));
+        let wanted = led
+            .iter()
+            .filter(|partition| is_wanted(partition.id.topic.as_str()));
         wanted.filter_map(LedPartition::of).collect()
     }
 
     fn release(&self, id: u64) -> Response {
-        let (holds, captured) = self.with(id, |it| (it.holds.take(), Arc::clone(&it.captured)))?;
+        let (holds, captured) = self.with(id, |attempt| {
+            (attempt.holds.take(), Arc::clone(&attempt.captured))
+        })?;
         drop(holds.ok_or("the hold on the transactions has expired")?);
         let with_untiered = self.host.config.get().strandline.recovery_untiered_enable;
         let mut reply = Reply {
             has_tails: !self.host.replicas.tails.is_empty(),
             ..Reply::default()
         };
-        for ((topic_id, index), it) in captured.iter() {
-            let leadership = messages::leadership(*topic_id, *index, it.partition.epoch());
-            let content = it.content(with_untiered) as i64;
+        for ((topic_id, index), capture) in captured.iter() {
+            let leadership = messages::leadership(*topic_id, *index, capture.partition.epoch());
+            let content = capture.content(with_untiered) as i64;
             let numbers = [
-                it.offsets.start,
-                it.offsets.end,
-                it.partition.tiered_end(),
+                capture.offsets.start,
+                capture.offsets.end,
+                capture.partition.tiered_end(),
                 content,
-                it.erasure.map_or(-1, i64::from),
+                capture.erasure.map_or(-1, i64::from),
             ];
             reply.leaderships = reply.leaderships.wrapping_add(leadership);
             reply.state = reply.state.wrapping_add(messages::mix(leadership, numbers));
@@ -275,7 +290,11 @@ impl Participant {
         tails: Vec<(TopicId, i32, Resume)>,
     ) -> Response {
         self.with(id, |attempt| attempt.exported = Some(HashSet::new()))?;
-        let is_locked = self.host.replicas.tier().is_none_or(|it| it.is_locked());
+        let is_locked = self
+            .host
+            .replicas
+            .tier()
+            .is_none_or(|tier| tier.is_locked());
         let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
         let catalogue = catalogue.ok_or("the broker cannot use the bucket")?;
         let captured = self.with(id, |attempt| Arc::clone(&attempt.captured))?;
@@ -292,11 +311,11 @@ impl Participant {
         let reply = written.map_err(|error| error.to_string())?;
         self.metrics
             .bytes
-            .inc_by(reply.objects.iter().map(|it| it.bytes).sum());
+            .inc_by(reply.objects.iter().map(|object| object.bytes).sum());
         let complete = reply
             .updates
             .iter()
-            .filter(|it| it.2.log.stale_since_ms.is_none());
+            .filter(|update| update.2.log.stale_since_ms.is_none());
         let exported = complete.map(|(id, index, _)| (*id, *index)).collect();
         self.with(id, |attempt| attempt.exported = Some(exported))?;
         Ok(reply)
@@ -305,7 +324,7 @@ impl Participant {
     pub(crate) fn recovery(&self) -> Recovery {
         Recovery {
             point_ms: Some(self.metrics.recovery_point_ms())
-                .filter(|it| *it != self.metrics.started_ms),
+                .filter(|point_ms| *point_ms != self.metrics.started_ms),
             kept_cuts: self.metrics.kept_cuts.get(),
         }
     }
@@ -317,7 +336,10 @@ impl Participant {
         };
         for (key, captured) in attempt.captured.iter() {
             captured.note_cut(
-                attempt.exported.as_ref().is_none_or(|it| it.contains(key)),
+                attempt
+                    .exported
+                    .as_ref()
+                    .is_none_or(|exported| exported.contains(key)),
                 &self.host,
             );
         }
@@ -335,7 +357,9 @@ impl Participant {
 
 impl Attempt {
     fn add(&mut self, captured: Vec<Captured>) {
-        let keyed = captured.into_iter().map(|it| (it.partition.identity(), it));
+        let keyed = captured
+            .into_iter()
+            .map(|capture| (capture.partition.identity(), capture));
         Arc::make_mut(&mut self.captured).extend(keyed);
     }
 }

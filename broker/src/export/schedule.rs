@@ -39,7 +39,10 @@ pub(crate) async fn was_rebuilt(
     found.id != known.id
         && !found.is_damaged_form_of(known.id)
         && found.originals.is_empty()
-        && catalogue.numbers().await.is_ok_and(|it| !it.is_empty())
+        && catalogue
+            .numbers()
+            .await
+            .is_ok_and(|numbers| !numbers.is_empty())
 }
 
 /// Exports while this broker is the exporter. Returns only if the cluster was rebuilt elsewhere.
@@ -80,7 +83,8 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
         if woken.await.is_err() && remaining > DISABLED_INTERVAL {
             continue;
         }
-        (began, deletions) = (clock.instant(), metadata.image().undo().deletions());
+        began = clock.instant();
+        deletions = metadata.image().undo().deletions();
         let urgent_work = std::mem::take(&mut *own.urgent_work.lock());
         schedule.exported = None;
         let tick = schedule.tick().await;
@@ -102,8 +106,8 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
 async fn until_deletion(brokers: &Brokers, known: u64, last_cut: Instant) {
     let mut images = brokers.metadata.subscribe();
     let clock = &brokers.own.host.clock;
-    let is_due = |it: &Arc<Image>| {
-        it.undo().deletions() != known && it.cluster().exporter() == Some(brokers.node_id)
+    let is_due = |image: &Arc<Image>| {
+        image.undo().deletions() != known && image.cluster().exporter() == Some(brokers.node_id)
     };
     if images.wait_for(is_due).await.is_err() {
         return std::future::pending().await;
@@ -154,7 +158,12 @@ impl Schedule<'_> {
         if is_enabled {
             self.has_catalogue = Some(true);
         } else if self.has_catalogue.is_none() {
-            self.has_catalogue = self.catalogue.numbers().await.ok().map(|it| !it.is_empty());
+            self.has_catalogue = self
+                .catalogue
+                .numbers()
+                .await
+                .ok()
+                .map(|numbers| !numbers.is_empty());
         }
         if self.has_catalogue != Some(true) {
             return Tick::Done;
@@ -276,8 +285,8 @@ async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>)
     let broker_epoch = host.controller.broker_epoch();
     let generation = brokers.metadata.image().generation();
     let heartbeat = Heartbeat {
-        cut: newest.map_or(0, |it| it.cut.number),
-        confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
+        cut: newest.map_or(0, |newest| newest.cut.number),
+        confirmed_ms: newest.map_or(0, |newest| newest.confirmed_ms),
         ..heartbeat(&host.config.get(), broker_epoch, generation)
     };
     if let Err(error) = catalogue.beat(heartbeat).await {

@@ -56,7 +56,7 @@ impl Sweeper {
         let task = strandline_env::spawn("sweep the recovery catalogue", async move {
             let swept = tokio::select! {
                 biased;
-                _ = images.wait_for(|it| it.cluster().exporter() != Some(node_id)) => None,
+                _ = images.wait_for(|image| image.cluster().exporter() != Some(node_id)) => None,
                 swept = sweep(&catalogue, &input, &host) => swept,
             };
             if let Some(missing) = swept {
@@ -104,7 +104,7 @@ pub(super) async fn sweep(
     let is_free = host
         .replicas
         .tier()
-        .is_some_and(|it| !it.prices().charges_for_reading());
+        .is_some_and(|tier| !tier.prices().charges_for_reading());
     let interval_ms = if is_free {
         config.strandline.tier_scrub_interval_ms
     } else {

@@ -25,7 +25,7 @@ pub(crate) fn unfinished<'a>(
     let all = all.map(|(index, (epoch, holders))| (index, *epoch, &holders[..]));
     all.filter(|(index, epoch, _)| {
         !cut.log(kept.topic_id, *index)
-            .is_some_and(|it| it.is_final_in(*epoch))
+            .is_some_and(|log| log.is_final_in(*epoch))
     })
 }
 
@@ -42,13 +42,16 @@ impl Search {
         cut: &Cut,
         config: &BrokerConfig,
     ) -> Vec<(BrokerId, Key)> {
-        self.0.retain(|it| image.undo().topic(it.0.0).is_some());
+        self.0
+            .retain(|entry| image.undo().topic(entry.0.0).is_some());
         let mut wanted = Vec::new();
         let mut asked = HashMap::<_, Vec<_>>::new();
         for kept in image.undo().topics() {
             let open = unfinished(kept, cut)
                 .map(|(index, epoch, holders)| ((kept.topic_id, index), epoch, holders));
-            let open: Vec<_> = open.filter(|it| !self.0.contains(&(it.0, it.1))).collect();
+            let open: Vec<_> = open
+                .filter(|tail| !self.0.contains(&(tail.0, tail.1)))
+                .collect();
             if !open.is_empty() && exported_config(kept, config).is_some() {
                 wanted.extend(open);
             }
@@ -86,8 +89,9 @@ impl Search {
             // A silent holder may have what a shortened log lacks.
             let is_awaited =
                 |id: &BrokerId| end_of(id).is_none() && image.cluster().broker(*id).is_some();
-            let longest = longest.filter(|it| it.0.is_intact || !holders.iter().any(is_awaited));
-            found.extend(longest.map(|it| (it.1, key)));
+            let longest = longest
+                .filter(|candidate| candidate.0.is_intact || !holders.iter().any(is_awaited));
+            found.extend(longest.map(|candidate| (candidate.1, key)));
             if holders.iter().all(|id| end_of(id) == Some(None)) {
                 self.0.insert((key, epoch));
             }
@@ -101,18 +105,18 @@ pub(super) fn covered(image: &Image, cut: &Cut) -> Step {
     let all = image
         .undo()
         .topics()
-        .filter(|it| !it.holders.is_empty() && unfinished(it, cut).next().is_none());
+        .filter(|topic| !topic.holders.is_empty() && unfinished(topic, cut).next().is_none());
     let ends = |id| {
         Vec::from_iter(
             cut.topics
                 .get(id)
                 .into_iter()
-                .flat_map(|it| &it.partitions)
-                .map(|it| it.end_offset),
+                .flat_map(|topic| &topic.partitions)
+                .map(|log| log.end_offset),
         )
     };
     Step::Covered(
-        all.map(|it| (it.topic_id, it.window.since_ms, ends(&it.topic_id)))
+        all.map(|topic| (topic.topic_id, topic.window.since_ms, ends(&topic.topic_id)))
             .collect(),
     )
 }

@@ -54,23 +54,23 @@ pub(super) async fn export_all(
     let mut bytes = 0;
     loop {
         while let Some(mut lane) = idle.pop_if(|_| ordered.len() > 0)
-            && let Some((phase, it, resume)) = ordered.next()
+            && let Some((phase, captured, resume)) = ordered.next()
         {
             running.push(async move {
-                let exported = lane.export(phase, it, &resume, busy, host).await;
-                (lane, it, exported)
+                let exported = lane.export(phase, captured, &resume, busy, host).await;
+                (lane, captured, exported)
             });
         }
-        let Some((mut lane, it, exported)) = running.next().await else {
+        let Some((mut lane, captured, exported)) = running.next().await else {
             break;
         };
-        let (topic_id, index) = it.partition.identity();
+        let (topic_id, index) = captured.partition.identity();
         match exported {
             Ok(update) => reply.updates.push((topic_id, index, update)),
             Err(error @ ExportError::Upload(_)) => return Err(error),
             Err(ExportError::Chain(error)) if error.is_retriable() => return Err(error.into()),
             Err(error) => {
-                tracing::debug!(partition = %it.partition.id(), %error, "the cut keeps an older state of this partition");
+                tracing::debug!(partition = %captured.partition.id(), %error, "the cut keeps an older state of this partition");
             }
         }
         bytes += lane.packer.take_added_bytes();
@@ -84,7 +84,7 @@ pub(super) async fn export_all(
     if let Some(lane) = idle.first_mut() {
         export_tails(host, tails, &mut lane.packer, &mut reply).await?;
     }
-    reply.objects = try_join_all(idle.into_iter().map(|it| it.packer.finish()))
+    reply.objects = try_join_all(idle.into_iter().map(|lane| lane.packer.finish()))
         .await?
         .concat();
     Ok(reply)
@@ -96,18 +96,24 @@ async fn order<'c>(
     busy: &BusyUploads<'_>,
 ) -> Vec<(Phase, &'c Captured, Resume)> {
     let mut ordered = Vec::new();
-    for (it, resume) in logs {
-        let phase = if busy.start(it, &resume).await {
+    for (captured, resume) in logs {
+        let phase = if busy.start(captured, &resume).await {
             Phase::Busy
-        } else if it.partition.id().topic.as_str().ends_with("-repartition") {
+        } else if captured
+            .partition
+            .id()
+            .topic
+            .as_str()
+            .ends_with("-repartition")
+        {
             Phase::First
         } else {
             Phase::Quiet(resume.join.map_or(0, |join| join.generation))
         };
-        ordered.push((phase, it, resume));
+        ordered.push((phase, captured, resume));
         tokio::task::coop::consume_budget().await;
     }
-    ordered.sort_by_key(|it| it.0);
+    ordered.sort_by_key(|entry| entry.0);
     ordered
 }
 

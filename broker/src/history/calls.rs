@@ -43,7 +43,12 @@ pub(crate) async fn consent(broker: &Broker, consent: RestoreConsent) -> Result<
 
 pub(crate) fn starts(broker: &Broker, keys: &[(TopicId, i32)]) -> Vec<Option<(Offset, Offset)>> {
     let followed = broker.replicas.followed().into_iter();
-    let followed = followed.map(|it| ((it.log.topic_id(), it.id.partition), it));
+    let followed = followed.map(|partition| {
+        (
+            (partition.log.topic_id(), partition.id.partition),
+            partition,
+        )
+    });
     let followed: HashMap<_, _> = followed.collect();
     Vec::from_iter(keys.iter().map(|key| leaving::starts(followed.get(key)?)))
 }
@@ -52,15 +57,21 @@ pub(crate) fn groups_at(broker: &Broker, topic: &str, offsets: &[(i32, Offset)])
     let offsets: HashMap<_, _> = offsets.iter().copied().collect();
     let groups = broker.groups.summaries().into_iter().filter(|group| {
         let mut own = group.offsets.iter().filter(|(name, ..)| **name == *topic);
-        own.any(|(_, index, offset)| offsets.get(index).is_some_and(|it| offset >= it))
+        own.any(|(_, index, offset)| {
+            offsets
+                .get(index)
+                .is_some_and(|threshold| offset >= threshold)
+        })
     });
-    groups.map(|it| it.id.to_string()).collect()
+    groups.map(|group| group.id.to_string()).collect()
 }
 
 pub(crate) fn only_in_bucket(broker: &Broker, id: TopicId) -> i64 {
     let led = broker.replicas.led().into_iter();
-    led.filter(|it| it.log.topic_id() == id)
-        .map(|it| (it.log.local_log_start_offset() - it.log.start().stored_offset()).max(0))
+    led.filter(|partition| partition.log.topic_id() == id)
+        .map(|partition| {
+            (partition.log.local_log_start_offset() - partition.log.start().stored_offset()).max(0)
+        })
         .sum()
 }
 
@@ -92,7 +103,7 @@ pub(crate) async fn producers(
 pub(crate) async fn purge_cut(broker: &Broker, number: u64) -> Result<(), Refusal> {
     let unknown = || Refusal::Invalid(format!("cut {number} is not a kept cut"));
     let kept = KeptCuts(broker.export.catalogue().ok_or_else(unknown)?);
-    if broker.replicas.tier().is_some_and(|it| it.is_locked()) {
+    if broker.replicas.tier().is_some_and(|tier| tier.is_locked()) {
         return Err(unavailable("the exporter cannot use the bucket"));
     }
     if !kept.numbers().await.map_err(unavailable)?.contains(&number) {

@@ -18,9 +18,9 @@ pub(crate) fn has_deadline(broker: &Broker, overrides: &Overrides) -> bool {
 pub(crate) fn has_table_files(broker: &Broker, topic_id: TopicId) -> bool {
     let led = broker.replicas.led().into_iter();
     let mut chains = led
-        .filter(|it| it.log.topic_id() == topic_id)
-        .filter_map(|it| it.chain().get());
-    chains.any(|it| matches!(it.table().state(), Ok(Some(state)) if state.has_files()))
+        .filter(|partition| partition.log.topic_id() == topic_id)
+        .filter_map(|partition| partition.chain().get());
+    chains.any(|remote| matches!(remote.table().state(), Ok(Some(state)) if state.has_files()))
 }
 
 /// Returns the topics that would get a new deadline if this resource of brokers had the `wanted` settings.
@@ -31,21 +31,25 @@ pub(crate) fn inheriting(
     broker: &BrokerConfig,
 ) -> Vec<(String, TopicConfig)> {
     const NAME: &str = "log.cleaner.max.compaction.lag.ms";
-    let previous = configs.get(resource).and_then(|it| it.get(NAME));
+    let previous = configs
+        .get(resource)
+        .and_then(|settings| settings.get(NAME));
     if wanted
         .get(NAME)
-        .is_none_or(|it| Some(it) == previous || it.trim().parse() == Ok(i64::MAX))
+        .is_none_or(|value| Some(value) == previous || value.trim().parse() == Ok(i64::MAX))
     {
         return Vec::new();
     }
-    let topics = configs.iter().filter(|it| {
-        TopicConfig::compacts_in_bucket(it.1) && !it.1.contains_key("max.compaction.lag.ms")
+    let topics = configs.iter().filter(|entry| {
+        TopicConfig::compacts_in_bucket(entry.1) && !entry.1.contains_key("max.compaction.lag.ms")
     });
-    let resolved = topics.map(|(it, own)| {
+    let resolved = topics.map(|(topic, own)| {
         (
-            it.name.clone(),
+            topic.name.clone(),
             TopicConfig::resolve_stored(own, broker, TopicKind::User).0,
         )
     });
-    resolved.filter(|it| it.1.cleanup_policy.compact).collect()
+    resolved
+        .filter(|topic| topic.1.cleanup_policy.compact)
+        .collect()
 }

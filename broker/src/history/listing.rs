@@ -50,13 +50,13 @@ pub(crate) fn undoable(image: &Image) -> Vec<Undoable> {
                 && image
                     .undo()
                     .hold(topic_id)
-                    .is_some_and(|it| it.record.delays_compaction),
+                    .is_some_and(|hold| hold.record.delays_compaction),
             is_compacted: false,
             groups: Vec::new(),
         })
     });
     let mut entries: Vec<_> = entries.collect();
-    entries.sort_by_key(|it| it.since_ms);
+    entries.sort_by_key(|entry| entry.since_ms);
     entries
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn undoable(image: &Image) -> Vec<Undoable> {
 pub(crate) async fn add_offsets(broker: &Broker, image: &Image, entries: &mut [Undoable]) {
     let add = async {
         let cut = newest_cut(broker).await?;
-        for entry in entries.iter_mut().filter(|it| !it.is_purging) {
+        for entry in entries.iter_mut().filter(|entry| !entry.is_purging) {
             entry.offsets = offsets(broker, image, &cut, entry).await.ok();
             let partitions = entry
                 .offsets
@@ -110,8 +110,8 @@ pub(crate) async fn offsets(
     let live = image
         .topics()
         .by_id(id)
-        .map_or(0, |it| it.partitions().len());
-    let partitions = (0..).take(kept.map_or(live, |it| it.leader_epochs.len()));
+        .map_or(0, |topic| topic.partitions().len());
+    let partitions = (0..).take(kept.map_or(live, |topic| topic.leader_epochs.len()));
     let ranges = stream::iter(partitions).map(|index| async move {
         let view = chain(broker, entry, id, index).await?;
         let none = ExportedLog::default();
@@ -119,7 +119,7 @@ pub(crate) async fn offsets(
             let hidden = image
                 .undo()
                 .hold(id)
-                .and_then(|it| it.hidden.get(&index).copied());
+                .and_then(|hold| hold.hidden.get(&index).copied());
             return Ok(view.log_start_offset()..hidden.unwrap_or(0).max(view.log_start_offset()));
         };
         let log = cut
@@ -174,11 +174,11 @@ pub(crate) async fn kept_cuts(broker: &Broker) -> Result<Vec<KeptCut>, Refusal> 
         let bytes = cut
             .iter()
             .flat_map(Cut::all_objects)
-            .map(|it| it.bytes)
+            .map(|object| object.bytes)
             .sum();
         all.push(KeptCut {
             number,
-            taken_ms: cut.map(|it| it.taken_ms),
+            taken_ms: cut.map(|cut| cut.taken_ms),
             bytes,
         });
     }

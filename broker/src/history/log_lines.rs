@@ -33,7 +33,11 @@ pub(crate) fn topic_deleted(
     if !admit(Event::TopicDeleted, name, principal) {
         return;
     }
-    match image.undo().topic(*topic_id).map(|it| it.window.until_ms) {
+    match image
+        .undo()
+        .topic(*topic_id)
+        .map(|kept| kept.window.until_ms)
+    {
         Some(until_ms) => tracing::info!(
             topic = %name, %topic_id, principal, until_ms,
             "deleted a topic: 'strandline undelete' restores it until the undo window ends"
@@ -59,22 +63,24 @@ pub(crate) fn settings_changed(
     let old = before.configs().get(resource);
     let new = after.configs().get(resource);
     let names: BTreeSet<_> = match alteration {
-        ConfigAlteration::Incremental(changes) => changes.iter().map(|it| &it.name).collect(),
+        ConfigAlteration::Incremental(changes) => {
+            changes.iter().map(|change| &change.name).collect()
+        }
         ConfigAlteration::Replace(_) => old
             .into_iter()
             .chain(new)
-            .flat_map(|it| it.keys())
+            .flat_map(|settings| settings.keys())
             .collect(),
     };
     let change = |name: &String| {
-        let values = [old, new].map(|map| map.and_then(|it| it.get(name)));
+        let values = [old, new].map(|map| map.and_then(|settings| settings.get(name)));
         let is_secret = resource.kind == ConfigResourceType::Broker && may_be_secret(name);
-        let [from, to] = values.map(|it| {
-            it.map_or("(default)", |it| {
+        let [from, to] = values.map(|value| {
+            value.map_or("(default)", |text| {
                 if is_secret {
                     "(hidden)"
                 } else {
-                    short_name(it)
+                    short_name(text)
                 }
             })
         });

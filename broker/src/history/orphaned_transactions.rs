@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 fn last_stamp(image: &Image) -> i64 {
     let topic = image.topics().by_name(TRANSACTION_STATE_TOPIC);
-    topic.map_or(0, |it| image.rewind_history().last_stamp_of(it.id()))
+    topic.map_or(0, |topic| image.rewind_history().last_stamp_of(topic.id()))
 }
 
 /// Checks each led partition once per leader epoch and rewind.
@@ -25,7 +25,7 @@ pub(super) async fn end_orphans(broker: &Broker, coordinators: &dyn Coordinators
     let mut images = broker.metadata.subscribe();
     let mut stamp = 0;
     let mut checked = std::collections::HashSet::new();
-    while images.wait_for(|it| last_stamp(it) > 0).await.is_ok() {
+    while images.wait_for(|image| last_stamp(image) > 0).await.is_ok() {
         broker.clock.sleep(INTERVAL).await;
         let newest = last_stamp(&images.borrow_and_update());
         if std::mem::replace(&mut stamp, newest) != newest {
@@ -64,7 +64,7 @@ async fn check(
         .producers()
         .entries()
         .values()
-        .all(|it| it.current_txn_first_offset < 0)
+        .all(|producer| producer.current_txn_first_offset < 0)
     {
         return true;
     }
@@ -83,16 +83,24 @@ async fn check(
         .pop()
         .unwrap_or_default();
     let mut is_done = true;
-    for it in open {
-        let entry = partition.log.producers().entries().remove(&it.producer_id);
-        let Some(entry) = entry.filter(|entry| entry.current_txn_first_offset == it.first_offset)
+    for transaction in open {
+        let entry = partition
+            .log
+            .producers()
+            .entries()
+            .remove(&transaction.producer_id);
+        let Some(entry) =
+            entry.filter(|entry| entry.current_txn_first_offset == transaction.first_offset)
         else {
             continue;
         };
-        let committed = match answer.outcome(&it) {
+        let committed = match answer.outcome(&transaction) {
             // Its coordinator may be aborting an earlier transaction, whose marker this log refuses.
             Some(Outcome::Pending) => {
-                is_done &= it.previous_marker_ms.unwrap_or(it.written_ms) > stamp;
+                is_done &= transaction
+                    .previous_marker_ms
+                    .unwrap_or(transaction.written_ms)
+                    > stamp;
                 continue;
             }
             None => {
@@ -103,15 +111,15 @@ async fn check(
         };
         let end = TransactionEnd {
             producer: Producer {
-                id: it.producer_id,
-                epoch: it.epoch,
+                id: transaction.producer_id,
+                epoch: transaction.epoch,
             },
             committed,
             coordinator_epoch: entry.coordinator_epoch.max(0),
             raises_epoch: false,
             sent_ms: None,
         };
-        tracing::warn!(partition = %partition.id, producer_id = it.producer_id, first_offset = it.first_offset, committed, "ending a transaction that its coordinator has lost");
+        tracing::warn!(partition = %partition.id, producer_id = transaction.producer_id, first_offset = transaction.first_offset, committed, "ending a transaction that its coordinator has lost");
         is_done &= broker
             .markers
             .write_requested(None, &partition.id, epoch, end)

@@ -53,12 +53,12 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
         let status = tables.repair_status(&led, request.id);
         let is_accepted = status.is_some();
         let status = status.unwrap_or_default();
-        let lost = Vec::from_iter(status.lost.iter().take(room).map(|(key, it)| LostFile {
+        let lost = Vec::from_iter(status.lost.iter().take(room).map(|(key, file)| LostFile {
             partition,
-            first_offset: it.first_offset,
-            last_offset: it.last_offset,
-            rows: it.rows,
-            key: (it.bytes > 0).then(|| key.clone()),
+            first_offset: file.first_offset,
+            last_offset: file.last_offset,
+            rows: file.rows,
+            key: (file.bytes > 0).then(|| key.clone()),
         }));
         room -= lost.len();
         all.push(Repairing {
@@ -69,10 +69,10 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
             files: status.files as u64,
             open_files: status.open_files as u64,
             repaired_files: status.repaired_files,
-            lost_rows: status.lost.iter().map(|it| it.1.rows).sum(),
+            lost_rows: status.lost.iter().map(|lost| lost.1.rows).sum(),
             lost,
             unchanged_files: request.must_rewrite.then_some(status.final_files as u64),
-            undecodable_files: Some(status.undecodable_files as u64).filter(|it| *it > 0),
+            undecodable_files: Some(status.undecodable_files as u64).filter(|count| *count > 0),
             error: status.error,
         });
     }

@@ -75,13 +75,13 @@ fn silent(image: &Image, answered: &BTreeSet<i32>, asking: &[TopicId]) -> Vec<bo
     };
     let silent = (0..)
         .zip(topic.partitions())
-        .filter(|it| !answered.contains(&it.0));
+        .filter(|partition| !answered.contains(&partition.0));
     let is_coming = |(index, partition): (i32, &strandline_metadata::PartitionImage)| {
         let rewind = image.rewind_history().last_rewind(topic.id(), index);
         // A partition that waits for a restore comes in a later round.
         let is_restored = rewind
-            .filter(|it| it.report.is_some())
-            .map(|it| it.leader_epoch)
+            .filter(|rewind| rewind.report.is_some())
+            .map(|rewind| rewind.leader_epoch)
             >= partition.unclean_epoch();
         partition
             .leader
@@ -93,13 +93,16 @@ fn silent(image: &Image, answered: &BTreeSet<i32>, asking: &[TopicId]) -> Vec<bo
 }
 
 async fn ask(broker: &Broker, peers: &Peers, questions: Vec<Question>) -> Vec<Answer> {
-    let has_open = questions.iter().any(|it| !it.open.is_empty());
+    let has_open = questions.iter().any(|question| !question.open.is_empty());
     let timeout = if has_open {
         LONG_TIMEOUT
     } else {
         SHORT_TIMEOUT
     };
-    let asking: Vec<_> = questions.iter().map(|it| it.partition.0).collect();
+    let asking: Vec<_> = questions
+        .iter()
+        .map(|question| question.partition.0)
+        .collect();
     let mut answers = vec![Answer::default(); questions.len()];
     let mut answered = BTreeSet::new();
     let deadline_ms = broker.clock.monotonic_ms() + MAX_WAIT_MS;
@@ -117,17 +120,17 @@ async fn ask(broker: &Broker, peers: &Peers, questions: Vec<Question>) -> Vec<An
             .map(|id| broker.ask(peers, id, call.clone(), timeout));
         for reply in join_all(calls).await.into_iter().flatten() {
             answered.extend(reply.answered);
-            for (all, it) in answers.iter_mut().zip(reply.answers) {
-                all.outcomes.extend(it.outcomes);
-                all.lowered.extend(it.lowered);
-                all.fenced.extend(it.fenced);
-                all.torn.extend(it.torn);
+            for (all, answer) in answers.iter_mut().zip(reply.answers) {
+                all.outcomes.extend(answer.outcomes);
+                all.lowered.extend(answer.lowered);
+                all.fenced.extend(answer.fenced);
+                all.torn.extend(answer.torn);
             }
         }
         let silent = silent(&image, &answered, &asking);
         answers
             .iter_mut()
-            .for_each(|it| it.is_complete = silent.is_empty());
+            .for_each(|answer| answer.is_complete = silent.is_empty());
         // A manual clock would never end the wait.
         let is_over =
             broker.clock.monotonic_ms() >= deadline_ms || broker.clock.is_manual() && round > 0;
@@ -145,7 +148,7 @@ pub(crate) async fn answer(broker: &Broker, request: Request) -> Result<Reply, R
     let mut images = broker.metadata.subscribe();
     let caught_up = async {
         images
-            .wait_for(|it| it.offset() >= request.offset)
+            .wait_for(|image| image.offset() >= request.offset)
             .await
             .is_ok()
     };
@@ -159,7 +162,7 @@ pub(crate) async fn answer(broker: &Broker, request: Request) -> Result<Reply, R
             .questions
             .iter()
             .zip(&mut answers)
-            .filter(|it| it.0.partition == partition);
+            .filter(|exchange| exchange.0.partition == partition);
         asked.for_each(|(_, answer)| answer.lowered.push((group.to_string(), offset)));
     }
     let transactions = Arc::clone(&broker.transactions);

@@ -38,7 +38,7 @@ pub(crate) async fn current_state(
         all.push((part, led, remote, config));
     }
     // Compaction may have removed a partition's newest values.
-    all.sort_by_key(|it| std::cmp::Reverse(it.0.newest_ms));
+    all.sort_by_key(|entry| std::cmp::Reverse(entry.0.newest_ms));
     let mut found_ms = None;
     for (part, led, remote, config) in &mut all {
         if part.newest_ms <= found_ms {
@@ -63,9 +63,11 @@ pub(crate) async fn current_state(
         let (at_ms, sql) = sql
             .ok_or_else(|| unavailable("the leader has changed"))?
             .map_err(unavailable)?;
-        (part.newest_ms, part.sql, found_ms) = (Some(at_ms), Some(sql), found_ms.max(Some(at_ms)));
+        part.newest_ms = Some(at_ms);
+        part.sql = Some(sql);
+        found_ms = found_ms.max(Some(at_ms));
     }
-    Ok(all.into_iter().map(|it| it.0).collect())
+    Ok(all.into_iter().map(|entry| entry.0).collect())
 }
 
 /// Describes what a partition's rows lack.
@@ -74,26 +76,28 @@ fn share(remote: &RemotePartition, config: &TopicConfig) -> Result<StateQuery, R
     let state = remote.table().state().map_err(unavailable)?;
     // Until the partition joins its table, all tiered records await their conversion.
     let end = view.end_offset().unwrap_or(0);
-    let history_end = state.as_ref().map_or(end, |it| it.history_end.min(end));
+    let history_end = state
+        .as_ref()
+        .map_or(end, |state| state.history_end.min(end));
     let state = state.unwrap_or_default();
-    let (lost, present): (Vec<_>, Vec<_>) = state.files.iter().partition(|it| it.is_lost);
+    let (lost, present): (Vec<_>, Vec<_>) = state.files.iter().partition(|file| file.is_lost);
     let [history_offsets, done] = [&state.missing(0..history_end), &state.done].map(|ranges| {
         ranges
             .iter()
-            .map(|it| it.end.abs_diff(it.start))
+            .map(|range| range.end.abs_diff(range.start))
             .sum::<u64>()
     });
     Ok(StateQuery {
-        newest_ms: present.iter().map(|it| it.max_timestamp).max(),
+        newest_ms: present.iter().map(|file| file.max_timestamp).max(),
         sql: None,
         has_expired: view.log_start_offset() > 0
-            && state.files.iter().all(|it| it.first_offset > 0),
+            && state.files.iter().all(|file| file.first_offset > 0),
         may_expire: config.retention() != Retention::UNLIMITED
             && config.strandline_table_retention_ms != -1,
-        lost_rows: lost.iter().map(|it| it.rows).sum(),
+        lost_rows: lost.iter().map(|file| file.rows).sum(),
         history_offsets,
         lacks_compacted: history_end.min(view.manifest().cleaned_end()) > 0
-            && present.iter().map(|it| it.rows).sum::<u64>() < done + history_offsets,
+            && present.iter().map(|file| file.rows).sum::<u64>() < done + history_offsets,
     })
 }
 
@@ -114,14 +118,17 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
         .by_name(topic)
         .filter(|_| config.strandline_table_format != TableFormat::None)?
         .partitions();
-    let leaders: HashSet<_> = all.iter().map(|it| it.replicas.first()).collect();
+    let leaders: HashSet<_> = all
+        .iter()
+        .map(|partition| partition.replicas.first())
+        .collect();
     let iceberg = (
         leaders.len(),
         ours.strandline.table_catalog_commit_interval_ms,
         ours.dynamic().may_compact_tables,
     );
     let delay_ms = Some(config.strandline_tier_max_delay_ms)
-        .filter(|it| *it > 0)
+        .filter(|delay_ms| *delay_ms > 0)
         .unwrap_or(i64::MAX)
         .min(config.segment_ms);
     let [writes, reads] = monthly_requests(

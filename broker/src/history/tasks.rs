@@ -75,10 +75,10 @@ async fn compare_retention(broker: &Broker) {
         let registered = image
             .cluster()
             .broker(broker.node_id)
-            .filter(|it| it.epoch == broker.broker_epoch);
+            .filter(|registration| registration.epoch == broker.broker_epoch);
         // The level may have been raised after the registration.
         if image.features().level(METADATA_VERSION) >= HISTORY_LEVEL
-            && registered.is_some_and(|it| it.retention != Some(own))
+            && registered.is_some_and(|registration| registration.retention != Some(own))
             && broker
                 .metadata
                 .set_retention(broker.node_id, own)
@@ -110,8 +110,9 @@ async fn compare_defaults(broker: &Broker) {
         // The level may have been raised after the registration.
         let registered = image.cluster().broker(broker_id);
         let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
-            && registered
-                .is_some_and(|it| it.epoch == broker.broker_epoch && it.defaults != defaults);
+            && registered.is_some_and(|registration| {
+                registration.epoch == broker.broker_epoch && registration.defaults != defaults
+            });
         let record = BrokerDefaultsRecord {
             broker_id,
             defaults,
@@ -121,7 +122,7 @@ async fn compare_defaults(broker: &Broker) {
             continue;
         }
         let mut values = image.broker_defaults();
-        values.retain(|_, it| it.len() > 1);
+        values.retain(|_, variants| variants.len() > 1);
         if !is_news && values != known {
             if !values.is_empty() {
                 tracing::warn!(
@@ -196,14 +197,14 @@ async fn starts_of_others(
         let state = image
             .topics()
             .by_id(key.0)
-            .and_then(|it| it.partition(key.1));
-        let replicas = state.iter().flat_map(|it| it.replicas.iter());
+            .and_then(|topic| topic.partition(key.1));
+        let replicas = state.iter().flat_map(|state| state.replicas.iter());
         for id in replicas.filter(|id| **id != broker.node_id) {
             wanted.entry(*id).or_default().push((at, key));
         }
     }
     let replies = wanted.iter().map(async |(id, keys)| {
-        let call = ReplicaStarts(keys.iter().map(|it| it.1).collect());
+        let call = ReplicaStarts(keys.iter().map(|entry| entry.1).collect());
         match image.cluster().is_alive(*id) {
             true => broker
                 .ask(peers, *id, call, TIMEOUT)

@@ -55,7 +55,8 @@ pub(crate) async fn export_last_records(
         // Before the first cut, a holder may not have applied the deletion yet. The second cut
         // turns to another holder if the first has found a damaged log.
         if attempt > 1 && failure.is_none() || attempt == ATTEMPTS {
-            return match first_holder(broker, kept, open.iter().map(|it| (it.0, it.2))).await {
+            return match first_holder(broker, kept, open.iter().map(|tail| (tail.0, tail.2))).await
+            {
                 Some((index, id)) => Err(Refusal::Invalid(format!(
                     "the bucket lacks the last records of {}-{index}, which broker {id} may have{}. Try again when the broker and the bucket work, or add --accept-loss",
                     kept.name,
@@ -75,8 +76,8 @@ pub(crate) async fn export_last_records(
 /// Fails if a partition's last export came from a log that had lost records.
 fn check_whole(kept: &KeptTopicRecord, cut: &Cut) -> Result<(), Refusal> {
     let short = (0..).zip(&kept.leader_epochs).find(|(index, epoch)| {
-        cut.log(kept.topic_id, *index).is_some_and(|it| {
-            it.is_final_in(**epoch) && it.complete_ms < Some(kept.window.since_ms)
+        cut.log(kept.topic_id, *index).is_some_and(|log| {
+            log.is_final_in(**epoch) && log.complete_ms < Some(kept.window.since_ms)
         })
     });
     short.map_or(Ok(()), |(index, _)| {
@@ -98,17 +99,17 @@ async fn first_holder<'a>(
         .collect();
     let image = broker.metadata.image();
     let peers = broker.peers();
-    for id in open.iter().map(|it| it.1).collect::<HashSet<_>>() {
+    for id in open.iter().map(|replica| replica.1).collect::<HashSet<_>>() {
         let logs = match image.cluster().broker(id) {
             None => continue,
-            Some(it) if it.fenced => None,
+            Some(holder) if holder.fenced => None,
             Some(_) => broker
                 .ask(&peers, id, KeptLogs(kept.topic_id), TIMEOUT)
                 .await
                 .ok(),
         };
-        let may_have = |it: &&(i32, BrokerId)| {
-            it.1 == id && logs.as_ref().is_none_or(|logs| logs.contains(&it.0))
+        let may_have = |replica: &&(i32, BrokerId)| {
+            replica.1 == id && logs.as_ref().is_none_or(|logs| logs.contains(&replica.0))
         };
         if let Some(found) = open.iter().find(may_have) {
             return Some(*found);

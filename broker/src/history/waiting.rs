@@ -28,8 +28,8 @@ pub(crate) async fn awaiting_lost_brokers(broker: &Broker, gone: &[BrokerId]) ->
         )
     });
     let mut all = describe(broker, all.collect()).await;
-    for it in &mut all {
-        "its brokers are gone: it waits for 'strandline restore'".clone_into(&mut it.reason);
+    for waiting in &mut all {
+        "its brokers are gone: it waits for 'strandline restore'".clone_into(&mut waiting.reason);
     }
     all
 }
@@ -43,20 +43,20 @@ pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
         .iter()
         .filter(|_| image.features().level(METADATA_VERSION) >= REWIND_LEVEL);
     for topic in topics {
-        for (index, it) in (0..).zip(topic.partitions()) {
+        for (index, partition) in (0..).zip(topic.partitions()) {
             let rewind = image
                 .rewind_history()
                 .last_rewind(topic.id(), index)
-                .filter(|it| it.report.is_some());
-            let is_starting = match it.leader {
+                .filter(|rewind| rewind.report.is_some());
+            let is_starting = match partition.leader {
                 Some(leader) => {
                     cluster.is_alive(leader)
-                        && rewind.map(|it| it.leader_epoch) < it.unclean_epoch()
-                        && it.unclean_epoch() == Some(it.leader_epoch)
+                        && rewind.map(|rewind| rewind.leader_epoch) < partition.unclean_epoch()
+                        && partition.unclean_epoch() == Some(partition.leader_epoch)
                 }
                 None => {
-                    it.state().awaits_log_ends()
-                        && it.replicas.iter().all(|id| cluster.is_alive(*id))
+                    partition.state().awaits_log_ends()
+                        && partition.replicas.iter().all(|id| cluster.is_alive(*id))
                 }
             };
             all.extend(is_starting.then(|| Waiting {
@@ -71,7 +71,7 @@ pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
 }
 
 async fn describe(broker: &Broker, all: Vec<(TopicPartition, Obstacle)>) -> Vec<Waiting> {
-    let cut = match all.iter().any(|it| it.1 == Obstacle::Consent) {
+    let cut = match all.iter().any(|waiting| waiting.1 == Obstacle::Consent) {
         true => broker
             .clock
             .timeout(CUT_WAIT, newest_cut(broker))
@@ -86,8 +86,8 @@ async fn describe(broker: &Broker, all: Vec<(TopicPartition, Obstacle)>) -> Vec<
             .topics()
             .by_name(&id.topic)
             .and_then(|topic| cut.log(topic.id(), id.partition));
-        let log = log.filter(|it| it.content != Content::Nothing);
-        log.map_or(0, |it| it.stale_since_ms.unwrap_or(*confirmed_ms))
+        let log = log.filter(|log| log.content != Content::Nothing);
+        log.map_or(0, |log| log.stale_since_ms.unwrap_or(*confirmed_ms))
     };
     let all = all.into_iter().map(|(id, obstacle)| Waiting {
         partition: id.to_string(),
@@ -95,7 +95,7 @@ async fn describe(broker: &Broker, all: Vec<(TopicPartition, Obstacle)>) -> Vec<
         recovery_point_ms: cut
             .as_ref()
             .filter(|_| obstacle == Obstacle::Consent)
-            .map(|it| recovery_point_ms(&id, it)),
+            .map(|cut| recovery_point_ms(&id, cut)),
         reason: match obstacle {
             Obstacle::Consent => {
                 "its log is gone: it waits for an intact disk, or for 'strandline restore'"
@@ -118,8 +118,8 @@ async fn newest_cut(broker: &Broker) -> Option<(Cut, i64)> {
         .heartbeat()
         .await
         .ok()?
-        .and_then(|it| it.0)
-        .filter(|it| it.cut == cut.number);
-    let confirmed_ms = beat.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms);
+        .and_then(|stored| stored.0)
+        .filter(|beat| beat.cut == cut.number);
+    let confirmed_ms = beat.map_or(0, |beat| beat.confirmed_ms).max(cut.taken_ms);
     Some((cut, confirmed_ms))
 }

@@ -196,7 +196,7 @@ impl Node {
         }
         let has_leader = quorum_state
             .as_ref()
-            .is_none_or(|it| stop_check::is_from_leader(&it.0));
+            .is_none_or(|state| stop_check::is_from_leader(&state.0));
         // The cluster already does without a node that the voters keep out.
         if is_odd
             && !(has_controller && has_leader)
@@ -217,7 +217,10 @@ impl Node {
             }
         }
         if !is_odd || !reasons.is_empty() {
-            survey.lines().into_iter().for_each(|it| reasons.add(it));
+            survey
+                .lines()
+                .into_iter()
+                .for_each(|line| reasons.add(line));
         }
         reasons
     }

@@ -68,7 +68,7 @@ impl LanePartitions {
         let changed: Vec<_> = partitions
             .keys()
             .chain(next.keys())
-            .filter(|it| !is_same(it))
+            .filter(|key| !is_same(key))
             .copied()
             .collect();
         if !changed.is_empty() {
@@ -81,7 +81,7 @@ impl LanePartitions {
     /// Returns the partitions that are new or have another log or epoch. `None` stands for one that has left.
     pub(crate) fn take_changes(&self) -> Vec<(Key, Option<Arc<Partition>>)> {
         let (partitions, changes) = &mut *self.state.lock();
-        let current = |key| (key, partitions.get(&key).map(|it| Arc::clone(&it.0)));
+        let current = |key| (key, partitions.get(&key).map(|entry| Arc::clone(&entry.0)));
         std::mem::take(changes).into_iter().map(current).collect()
     }
 
@@ -127,7 +127,7 @@ impl Followed {
             && let (partitions, changes) = &mut *lane.state.lock()
             && let Some(entry) = partitions
                 .get_mut(&key(new))
-                .filter(|it| Arc::ptr_eq(&it.0, old))
+                .filter(|entry| Arc::ptr_eq(&entry.0, old))
         {
             *entry = (Arc::clone(new), epoch);
             changes.insert(key(new));
@@ -141,7 +141,7 @@ impl Followed {
         let lanes = self.lanes.lock();
         lanes
             .iter()
-            .map(|(lane, it)| (*lane, Arc::clone(it)))
+            .map(|(lane, partitions)| (*lane, Arc::clone(partitions)))
             .collect()
     }
 

@@ -159,7 +159,8 @@ impl Fetcher {
             };
             match result {
                 Ok(Some(response)) if self.session.handle_response(&response) => {
-                    (backoff, is_unreachable) = (FIRST_BACKOFF, false);
+                    backoff = FIRST_BACKOFF;
+                    is_unreachable = false;
                     self.apply(response).await;
                 }
                 Ok(_) => self.session.reset(),
@@ -364,7 +365,8 @@ impl Fetcher {
             };
             let position = *position;
             let start = data.log_start_offset;
-            let truncate = move |it: Follower<'_>| it.truncate_diverging(&position, end, start);
+            let truncate =
+                move |follower: Follower<'_>| follower.truncate_diverging(&position, end, start);
             return self.on_disk(partition, truncate).await;
         }
         let offsets = LeaderOffsets {
@@ -410,8 +412,10 @@ impl Fetcher {
             }
             Ok(Followed::MustPrepare) => {
                 let position = *position;
-                self.on_disk(partition, move |it| it.prepare(&position, &offsets))
-                    .await
+                self.on_disk(partition, move |follower| {
+                    follower.prepare(&position, &offsets)
+                })
+                .await
             }
             Err(error) => self.failed(partition, &error),
         }

@@ -57,7 +57,7 @@ pub(super) async fn check_at_start<'t>(
         .image()
         .cluster()
         .broker(node_id)
-        .map(|it| it.epoch);
+        .map(|broker| broker.epoch);
     let split_brain = SplitBrainCheck {
         config,
         metadata,
@@ -202,8 +202,8 @@ async fn try_unlock(
     let recorded = tier
         .last_run()
         .await?
-        .map(|it| it.broker_epoch)
-        .filter(|it| *it == broker.broker_epoch);
+        .map(|run| run.broker_epoch)
+        .filter(|epoch| *epoch == broker.broker_epoch);
     let split_brain = SplitBrainCheck {
         config: &config,
         metadata,

@@ -34,7 +34,7 @@ pub(super) fn relies_on_secret(config: &BrokerConfig) -> bool {
     let secret = config.strandline.cluster_secret.as_ref();
     config.controller_tls_listener.is_none()
         && config.controller_sasl_listener.is_none()
-        && secret.is_some_and(|it| !it.expose().is_empty())
+        && secret.is_some_and(|secret| !secret.expose().is_empty())
 }
 
 /// The security of one node's controller listener.
@@ -68,7 +68,8 @@ impl ControllerListener {
         let login = |name: &String| {
             let metrics = security.sasl_metrics.clone();
             let context = SaslContext::for_nodes(config, name, random(), metrics);
-            let both = context.and_then(|it| Ok((Arc::new(it), NodeLogin::load(config, name)?)));
+            let both =
+                context.and_then(|context| Ok((Arc::new(context), NodeLogin::load(config, name)?)));
             both.map_err(unusable(name))
         };
         let context = |name: &String| open_context(&security.tls, config, name);
@@ -162,7 +163,8 @@ struct NodeAccess {
 impl NodeAccess {
     fn check(&self, principal: &Principal, peer: SocketAddr) -> io::Result<()> {
         let authorizer = self.authorization.authorizer.as_ref();
-        let Some(authorizer) = authorizer.filter(|it| !it.is_super_user(principal)) else {
+        let Some(authorizer) = authorizer.filter(|authorizer| !authorizer.is_super_user(principal))
+        else {
             return Ok(());
         };
         let image = self.images.get().map(|images| Arc::clone(&images.borrow()));

@@ -42,7 +42,10 @@ impl Unloaded {
             error,
         } in failed
         {
-            let dir = dirs.all().iter().find(|it| it.path() == &*dir);
+            let dir = dirs
+                .all()
+                .iter()
+                .find(|candidate| candidate.path() == &*dir);
             let Some(dir) = dir.filter(|_| matches!(error, LogError::Corrupt { .. })) else {
                 left.keep_offline(partition, &error);
                 continue;
@@ -57,15 +60,18 @@ impl Unloaded {
                     repair::repair_unloaded(dir, &partition, topic.id(), is_dense, tier, io).await;
                 let is_replicated = topic
                     .partition(partition.partition)
-                    .is_some_and(|it| it.replicas.len() > 1);
+                    .is_some_and(|state| state.replicas.len() > 1);
                 may_give_up = is_replicated || has_answers && tier.is_some();
             }
             let of = Arc::clone(dir);
             let id = partition.clone();
             let image = Arc::clone(&image);
             let live = Arc::clone(live);
-            let load =
-                move || of.load_again(&id, &|it, topic_id| config_of(&image, &live, it, topic_id));
+            let load = move || {
+                of.load_again(&id, &|partition, topic_id| {
+                    config_of(&image, &live, partition, topic_id)
+                })
+            };
             match io.run(load).await.unwrap_or(Err(LogError::Closed)) {
                 Ok(()) => {}
                 Err(error @ LogError::Corrupt { .. }) if may_give_up => {

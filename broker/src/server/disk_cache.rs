@@ -27,12 +27,12 @@ pub(super) fn prepare(config: &BrokerConfig, has_tier: bool) -> u64 {
 fn limit(config: &BrokerConfig) -> u64 {
     let device = |path: &Path| {
         path.ancestors()
-            .find_map(|it| Some(it.metadata().ok()?.dev()))
+            .find_map(|ancestor| Some(ancestor.metadata().ok()?.dev()))
     };
     let has_logs = config
         .log_dirs
         .iter()
-        .any(|it| device(it) == device(&config.cache_dir));
+        .any(|log_dir| device(log_dir) == device(&config.cache_dir));
     match strandline_env::disk_total_bytes(&config.cache_dir) {
         0 => u64::MAX,
         total if has_logs => total / 2,

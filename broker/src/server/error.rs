@@ -125,7 +125,7 @@ pub(crate) enum ServerError {
     )]
     Twin(PathBuf),
     #[error("cannot use the metadata directory")]
-    Place(#[source] std::io::Error),
+    MetadataDir(#[source] std::io::Error),
     #[error("cannot read the recovery catalogue")]
     Catalogue(#[from] strandline_recovery::RecoveryError),
     #[error("all log directories failed")]

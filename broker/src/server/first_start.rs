@@ -28,10 +28,8 @@ pub(super) async fn check_store(config: &BrokerConfig, clock: &Clock) -> Result<
         return Ok(false);
     }
     let mut options = bucket_options(config, clock);
-    (
-        options.retry.list.attempts,
-        options.retry.list.request_timeout,
-    ) = (1, REQUEST_TIMEOUT);
+    options.retry.list.attempts = 1;
+    options.retry.list.request_timeout = REQUEST_TIMEOUT;
     let bucket = Bucket::open(&url, options, &mut Registry::default()).map_err(|source| {
         ServerError::OpenBucket {
             url: url.clone(),

@@ -58,7 +58,8 @@ fn decide(
         ([lost], _)
             if may_rebuild
                 && lost.has_stopped
-                && minority_entry.is_none_or(|it| it.cast_signed() < lost.metadata_offset) =>
+                && minority_entry
+                    .is_none_or(|entry| entry.cast_signed() < lost.metadata_offset) =>
         {
             Verdict::Rebuild(lost.id.clone())
         }
@@ -79,7 +80,7 @@ fn decide(
 fn ids(silent: &[SilentCluster]) -> String {
     silent
         .iter()
-        .map(|it| it.id.as_str())
+        .map(|cluster| cluster.id.as_str())
         .collect::<Vec<_>>()
         .join(", ")
 }
@@ -148,7 +149,7 @@ impl Gate {
             if silent.is_empty() {
                 break;
             }
-            if silent.iter().any(|it| it.has_stopped) {
+            if silent.iter().any(|cluster| cluster.has_stopped) {
                 self.warn(&format!(
                 "the bucket holds cluster {}, which shows no sign of life, and this cluster is new. To bring the old one back, empty the \
                  directories of all nodes and run 'strandline rebuild --from URL'. To keep the new one, set strandline.cluster.id={}",

@@ -74,7 +74,7 @@ pub(crate) async fn apply_image(
     let racks = image.cluster().brokers();
     broker
         .zones
-        .follow(racks.map(|it| (it.id, it.rack.as_deref())));
+        .follow(racks.map(|broker| (broker.id, broker.rack.as_deref())));
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     broker.quotas.follow(&image, broker.config.get());
     let replicas = Arc::clone(&broker.replicas);
@@ -109,9 +109,9 @@ pub(crate) async fn apply_image(
     };
     move_coordinators(broker, &followed, &change);
     // The records of a topic in its undo window stay in the bucket.
-    change.stopped.retain(|it| {
-        followed.topics().by_id(it.topic_id).is_none()
-            && followed.undo().topic(it.topic_id).is_none()
+    change.stopped.retain(|stopped| {
+        followed.topics().by_id(stopped.topic_id).is_none()
+            && followed.undo().topic(stopped.topic_id).is_none()
     });
     // The groups of a replay broker follow the topics of its source.
     if broker.replay().is_none() {

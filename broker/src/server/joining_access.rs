@@ -16,7 +16,7 @@ pub(super) fn is_new_and_open(config: &BrokerConfig) -> bool {
         true => config
             .log_dirs
             .iter()
-            .any(|it| stored_cluster_id(it).is_some()),
+            .any(|log_dir| stored_cluster_id(log_dir).is_some()),
         false => relies_on_secret(config),
     };
     config.settings.authorizer_class_name.is_empty()
@@ -50,7 +50,7 @@ pub(super) fn check_broker(
         || image.acls().iter().next().is_none()
         || !cluster
             .brokers()
-            .any(|it| it.id != me && Authorizer::is_on(it))
+            .any(|broker| broker.id != me && Authorizer::is_on(broker))
     {
         return Ok(());
     }

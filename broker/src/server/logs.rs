@@ -46,7 +46,10 @@ pub(super) fn reject_foreign_metadata(config: &BrokerConfig) -> Result<(), Serve
         .iter()
         .filter_map(|dir| Some((dir, stored_cluster_id(dir)?)));
     let ids: Vec<_> = ids.collect();
-    match ids.first().filter(|_| ids.iter().all(|it| it.1 != own)) {
+    match ids
+        .first()
+        .filter(|_| ids.iter().all(|stored| stored.1 != own))
+    {
         Some((log_dir, found)) => Err(ServerError::OtherCluster {
             log_dir: log_dir.to_path_buf(),
             found: found.clone(),
@@ -109,8 +112,8 @@ pub(super) fn config_of(
     let topic = image
         .topics()
         .by_name(&partition.topic)
-        .filter(|it| it.id() == topic_id);
-    let topic = match topic.and_then(|it| it.partition(partition.partition)) {
+        .filter(|topic| topic.id() == topic_id);
+    let topic = match topic.and_then(|topic| topic.partition(partition.partition)) {
         Some(_) => topic_config(image, &partition.topic, &live.get()),
         None => kept_config(image, topic_id, partition.partition, &live.get())?,
     };

@@ -59,7 +59,7 @@ pub(super) async fn open_metadata(
     if config.semantics == Semantics::Legacy {
         options
             .bootstrap_features
-            .retain(|it| it.0 != SETTINGS_VERSION);
+            .retain(|feature| feature.0 != SETTINGS_VERSION);
     }
     options.clock = clock.clone();
     reject_foreign_metadata(&config)?;
@@ -73,7 +73,9 @@ pub(super) async fn open_metadata(
     }
     let metadata = if is_in_cluster {
         let listener = ControllerListener::open(&config, security, health, clock)?;
-        let encryption = listener.clone().map(|it| it as Arc<dyn PeerEncryption>);
+        let encryption = listener
+            .clone()
+            .map(|listener| listener as Arc<dyn PeerEncryption>);
         let cluster = cluster_options(&config, controller, encryption, tasks, shutdown);
         options.gate = Some(Arc::clone(gate) as _);
         let metadata = match Metadata::open_in_cluster(options, cluster).await {
@@ -107,7 +109,12 @@ pub(super) async fn open_metadata(
 fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
     let dir = &config.metadata_log_dir;
     let real = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
-    if config.settings.is_broker() && config.log_dirs.iter().any(|it| real(it) == real(dir)) {
+    if config.settings.is_broker()
+        && config
+            .log_dirs
+            .iter()
+            .any(|log_dir| real(log_dir) == real(dir))
+    {
         return Err(match config.semantics {
             // No broker of an older cluster can have started with these settings.
             Semantics::Legacy if has_no_metadata(dir) => ServerError::OtherSemantics,
@@ -123,7 +130,7 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
     // A node that has only waited for a cluster may be given another id.
     let ids = stored_cluster_id(dir).zip(config.strandline.cluster_id.as_ref());
     if ids.is_some_and(|(stored, wanted)| stored != *wanted) && has_no_metadata(dir) {
-        clear_unused(dir).map_err(ServerError::Place)?;
+        clear_unused(dir).map_err(ServerError::MetadataDir)?;
     }
     split_brain::refuse_if_known(config)
 }

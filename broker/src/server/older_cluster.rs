@@ -39,6 +39,12 @@ async fn ask(config: &BrokerConfig) -> Option<bool> {
     let tls = open_tls(config, &registry, &clock, &tasks, &shutdown).ok()?;
     let security = open_security(config, tls, &registry, &clock, &tasks, &shutdown).ok()?;
     let listener = ControllerListener::open(config, &security, &Health::default(), &clock).ok()?;
-    let cluster = cluster_options(config, None, listener.map(|it| it as _), &tasks, &shutdown);
+    let cluster = cluster_options(
+        config,
+        None,
+        listener.map(|listener| listener as _),
+        &tasks,
+        &shutdown,
+    );
     Some(has_legacy_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)
 }

@@ -79,7 +79,9 @@ pub(super) fn note_run(config: &BrokerConfig, broker_epoch: i64) {
 
 fn unchecked(node: &SplitBrainCheck<'_>) -> Vec<i64> {
     let text = fs::read_to_string(node.config.metadata_log_dir.join(UNCHECKED)).unwrap_or_default();
-    text.split(' ').map_while(|it| it.parse().ok()).collect()
+    text.split(' ')
+        .map_while(|word| word.parse().ok())
+        .collect()
 }
 
 fn first_start(node: &SplitBrainCheck<'_>, last_run: Option<LastRun>) -> Option<(i64, i64)> {
@@ -87,8 +89,12 @@ fn first_start(node: &SplitBrainCheck<'_>, last_run: Option<LastRun>) -> Option<
     let ([epoch, offset], runs) = numbers.split_first_chunk()?;
     // After a rollback, the earlier release has used the bucket and left the file.
     let is_stale = last_run
-        .map(|it| it.broker_epoch)
-        .is_some_and(|it| it > *epoch && Some(it) == node.previous_epoch && !runs.contains(&it));
+        .map(|run| run.broker_epoch)
+        .is_some_and(|last_epoch| {
+            last_epoch > *epoch
+                && Some(last_epoch) == node.previous_epoch
+                && !runs.contains(&last_epoch)
+        });
     (!is_stale).then_some((*epoch, *offset))
 }
 
@@ -98,7 +104,7 @@ fn remove_markers(node: &SplitBrainCheck<'_>) {
         let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
         if let Some(error) = removed
             .err()
-            .filter(|it| it.kind() != io::ErrorKind::NotFound)
+            .filter(|error| error.kind() != io::ErrorKind::NotFound)
         {
             tracing::warn!(path = %path.display(), %error, "cannot remove a marker: delete it before the next start");
         }
@@ -134,7 +140,9 @@ pub(super) async fn compare(
             continue;
         };
         let own = metadata.image();
-        let is_own_bucket = own.bucket().is_some_and(|it| it.id == cut.bucket_id);
+        let is_own_bucket = own
+            .bucket()
+            .is_some_and(|bucket| bucket.id == cut.bucket_id);
         // A rebuild has copied this cut from the old cluster, and all metadata with its bucket id descends from it.
         if cut.rebuilds > 0 && is_own_bucket {
             uncompared.has_cut = true;
@@ -153,8 +161,11 @@ pub(super) async fn compare(
         let Some(object) = unless_lost(catalogue.get(&cut.metadata).await)? else {
             continue;
         };
-        let writer = catalogue.heartbeat().await?.and_then(|it| it.0?.writer);
-        let is_own_beat = writer.map(|it| it.generation == own.generation());
+        let writer = catalogue
+            .heartbeat()
+            .await?
+            .and_then(|stored| stored.0?.writer);
+        let is_own_beat = writer.map(|writer| writer.generation == own.generation());
         let Some(newer) = decode(node, &object, is_certain || is_own_beat == Some(false))? else {
             tracing::info!(
                 cut = number,
@@ -202,7 +213,7 @@ fn decode(
         require_consent(node)?;
     }
     let empty = Image::empty(node.metadata.cluster_id());
-    Ok(records.ok().and_then(|it| empty.after(&it).ok()))
+    Ok(records.ok().and_then(|records| empty.after(&records).ok()))
 }
 
 fn require_consent(node: &SplitBrainCheck<'_>) -> Result<(), ServerError> {
@@ -210,7 +221,7 @@ fn require_consent(node: &SplitBrainCheck<'_>) -> Result<(), ServerError> {
     if consent.try_exists().unwrap_or(false) {
         return Ok(());
     }
-    Err(ServerError::Place(io::Error::other(format!(
+    Err(ServerError::MetadataDir(io::Error::other(format!(
         "it may be older than the bucket's metadata, which this node cannot decrypt. Start once with the last \
          strandline.recovery.secret. If that is lost, create the file {}: outdated retentions then delete records",
         consent.display()
@@ -227,13 +238,13 @@ fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryE
 /// Commits the changes.
 pub(super) async fn correct(node: &SplitBrainCheck<'_>, all: &Changes) -> Result<(), ServerError> {
     let metadata = node.metadata;
-    let (deleted, live): (Vec<_>, Vec<_>) = all.settings.iter().partition(|it| it.is_deleted);
-    for it in deleted {
-        metadata.undo(Undo::CorrectDeleted(it.clone())).await?;
-        log_change(it);
+    let (deleted, live): (Vec<_>, Vec<_>) = all.settings.iter().partition(|topic| topic.is_deleted);
+    for topic in deleted {
+        metadata.undo(Undo::CorrectDeleted(topic.clone())).await?;
+        log_change(topic);
     }
-    for it in live.iter().filter(|it| it.ends_hold) {
-        match metadata.undo(Undo::RestoreRetention(it.topic_id)).await {
+    for topic in live.iter().filter(|topic| topic.ends_hold) {
+        match metadata.undo(Undo::RestoreRetention(topic.topic_id)).await {
             // Another broker may have been first.
             Ok(()) | Err(RequestError::InvalidRequest(_)) => {}
             Err(error) => return Err(error.into()),
@@ -244,11 +255,11 @@ pub(super) async fn correct(node: &SplitBrainCheck<'_>, all: &Changes) -> Result
             resources: topics.iter().copied().map(alteration).collect(),
             validate_only: false,
         };
-        for (it, result) in topics.iter().zip(metadata.alter_configs(request).await?) {
-            let topic = &it.name;
-            let settings = &it.settings;
+        for (safer, result) in topics.iter().zip(metadata.alter_configs(request).await?) {
+            let topic = &safer.name;
+            let settings = &safer.settings;
             match result {
-                Ok(()) => log_change(it),
+                Ok(()) => log_change(safer),
                 Err(error) => {
                     tracing::error!(%topic, ?settings, %error, "the topic's outdated settings can remove records, and their correction was refused: change them now")
                 }
@@ -265,9 +276,11 @@ pub(super) async fn correct(node: &SplitBrainCheck<'_>, all: &Changes) -> Result
     if all.is_outdated {
         add_chains(node, &mut grown).await?;
     }
-    for it in &grown {
-        metadata.undo(Undo::RestorePartitions(it.clone())).await?;
-        tracing::warn!(topic_id = %it.topic_id, partitions = it.leader_epochs.len(), "the metadata is older than the bucket (a restored backup?): added the topic's later partitions");
+    for growth in &grown {
+        metadata
+            .undo(Undo::RestorePartitions(growth.clone()))
+            .await?;
+        tracing::warn!(topic_id = %growth.topic_id, partitions = growth.leader_epochs.len(), "the metadata is older than the bucket (a restored backup?): added the topic's later partitions");
     }
     remove_markers(node);
     Ok(())
@@ -307,7 +320,10 @@ fn log_change(change: &SaferSettings) {
 
 fn alteration(topic: &SaferSettings) -> (ConfigResource, ConfigAlteration) {
     // The controller derives this setting from the others.
-    let own = topic.settings.iter().filter(|it| it.0 != TIERED_COMPACTION);
+    let own = topic
+        .settings
+        .iter()
+        .filter(|setting| setting.0 != TIERED_COMPACTION);
     let changes = own.map(|(name, value)| ConfigChange {
         name: name.clone(),
         op: ConfigOp::Set,

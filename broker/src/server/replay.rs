@@ -28,7 +28,7 @@ pub(super) async fn open_source(
     health: &Health,
     clock: &Clock,
 ) -> Result<Arc<Replay>, ServerError> {
-    options.check_listeners(config, sockets.iter().map(|it| it.bound))?;
+    options.check_listeners(config, sockets.iter().map(|socket| socket.bound))?;
     health.set(Phase::Starting("reading the source's bucket"));
     let store = Store::open(config, Bucket::open_existing, registry, clock)?;
     let source = retrying(clock, || {
@@ -85,12 +85,12 @@ async fn apply_deletions<T>(broker: &Broker, replay: &Replay, mut applied: Arc<I
         let next_cut = replay.next_cut();
         let image = broker.image();
         let deleted = ImageChanges::between(&applied, &image).deleted;
-        let deleted: Vec<_> = deleted.iter().map(|it| it.name().clone()).collect();
+        let deleted: Vec<_> = deleted.iter().map(|topic| topic.name().clone()).collect();
         broker.groups.on_topics_deleted(&deleted);
         broker.groups.on_applied(Arc::clone(&image));
         deleted
             .iter()
-            .for_each(|it| broker.metrics.topics.forget(it));
+            .for_each(|topic| broker.metrics.topics.forget(topic));
         applied = image;
         next_cut.await;
     }

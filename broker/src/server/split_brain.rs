@@ -51,18 +51,19 @@ impl SplitBrainCheck<'_> {
             return Ok(false);
         };
         let config = self.config;
-        let writer = beat.and_then(|it| it.writer);
-        if !config.is_in_cluster() && writer.is_some_and(|it| it.place == location::current(config))
+        let writer = beat.and_then(|beat| beat.writer);
+        if !config.is_in_cluster()
+            && writer.is_some_and(|writer| writer.place == location::current(config))
         {
             // The lock on the directory shows that this writer has stopped.
             return Ok(false);
         }
-        let running = last_run.filter(|it| !it.has_ended);
+        let running = last_run.filter(|run| !run.has_ended);
         Ok(location::was_recovered(config)
-            || writer.is_some_and(|it| it.generation != self.metadata.image().generation())
-            || running.is_some_and(|it| {
+            || writer.is_some_and(|writer| writer.generation != self.metadata.image().generation())
+            || running.is_some_and(|run| {
                 location::has_changed(config) == Some(true)
-                    || Some(it.broker_epoch) > self.previous_epoch
+                    || Some(run.broker_epoch) > self.previous_epoch
             }))
     }
 
@@ -76,7 +77,7 @@ impl SplitBrainCheck<'_> {
         let fencing =
             millis_or_zero(self.config.settings.broker_session_timeout_ms) + 2 * POLL_INTERVAL;
         let mut liveness_check = self.start_liveness_check(&catalogue).await?;
-        let mut beat = catalogue.heartbeat().await?.and_then(|it| it.0);
+        let mut beat = catalogue.heartbeat().await?.and_then(|stored| stored.0);
         if !liveness_check.remaining().is_zero() {
             tracing::info!(
                 max_wait_s = liveness_check.remaining().as_secs() + 1,
@@ -86,20 +87,21 @@ impl SplitBrainCheck<'_> {
         loop {
             let life = liveness_check.check().await?;
             if let Liveness::Alive(newest) = life {
-                (beat, liveness_check) = (newest, self.start_liveness_check(&catalogue).await?);
+                beat = newest;
+                liveness_check = self.start_liveness_check(&catalogue).await?;
             }
             let image = self.metadata.image();
-            let writer = beat.and_then(|it| it.writer);
+            let writer = beat.and_then(|beat| beat.writer);
             let has_fenced = clock.since(started) >= fencing;
             if life == Liveness::Stopped || has_fenced && self.is_member(&image, writer) {
                 return Ok(());
             }
             if let Liveness::Alive(_) = life {
                 let is_certain = !self.config.is_in_cluster()
-                    || writer.is_some_and(|it| it.generation != image.generation());
+                    || writer.is_some_and(|writer| writer.generation != image.generation());
                 foreign_beats += u32::from(has_fenced);
                 if is_certain || foreign_beats >= DOUBTFUL_BEATS {
-                    location::note_twin(self.config).map_err(ServerError::Place)?;
+                    location::note_twin(self.config).map_err(ServerError::MetadataDir)?;
                     return Err(ServerError::Twin(location::twin_marker(self.config)));
                 }
             }
@@ -115,7 +117,7 @@ impl SplitBrainCheck<'_> {
         let keys = image
             .cluster()
             .brokers()
-            .map(|it| self.tier.last_run_key_of(it.id));
+            .map(|broker| self.tier.last_run_key_of(broker.id));
         let mut liveness_check =
             LivenessCheck::take(catalogue, &catalogue.runs(keys.collect()).await?).await?;
         if self.config.is_in_cluster() {
@@ -127,12 +129,16 @@ impl SplitBrainCheck<'_> {
     /// Returns `true` if a live broker of this node's own cluster wrote the heartbeat.
     pub(super) fn is_member(&self, image: &Image, writer: Option<Writer>) -> bool {
         let own = BrokerId(self.config.settings.node_id);
-        let mut others = image.cluster().unfenced_brokers().filter(|it| it.id != own);
+        let mut others = image
+            .cluster()
+            .unfenced_brokers()
+            .filter(|broker| broker.id != own);
         match writer {
-            Some(it) => {
-                it.generation == image.generation()
-                    && others
-                        .any(|other| (other.id.0, other.epoch) == (it.broker_id, it.broker_epoch))
+            Some(writer) => {
+                writer.generation == image.generation()
+                    && others.any(|other| {
+                        (other.id.0, other.epoch) == (writer.broker_id, writer.broker_epoch)
+                    })
             }
             // An earlier release does not name the writer.
             None => !location::was_recovered(self.config) && others.next().is_some(),
@@ -151,7 +157,7 @@ impl SplitBrainCheck<'_> {
             && let Some((old, _)) = catalogue.heartbeat().await?
         {
             let generation = self.metadata.image().generation();
-            let (cut, confirmed_ms) = old.map_or((0, 0), |it| (it.cut, it.confirmed_ms));
+            let (cut, confirmed_ms) = old.map_or((0, 0), |beat| (beat.cut, beat.confirmed_ms));
             catalogue
                 .beat(Heartbeat {
                     cut,

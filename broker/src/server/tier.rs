@@ -65,7 +65,7 @@ pub(super) fn maintain_parcels(broker: &Arc<Broker>, shutdown: &Shutdown) {
         let is_exporter = of.metadata.image().cluster().exporter() == Some(of.node_id);
         is_exporter
             && of.zones.are_several()
-            && of.replicas.tier().is_some_and(|it| !it.is_locked())
+            && of.replicas.tier().is_some_and(|tier| !tier.is_locked())
     };
     let work = async move { parcels.maintain(must_sweep).await };
     broker
@@ -157,7 +157,7 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
         metrics: LakeMetrics::register(registry),
     };
     let catalog = catalog_options(&host.config.get(), &host.clock)
-        .map(|it| Catalog::new(it, host.clock.clone()));
+        .map(|options| Catalog::new(options, host.clock.clone()));
     let tables = Tables::new(host, metadata, lake, catalog, shutdown);
     let tables = broker.tables.get_or_init(|| tables);
     work::start(host, metadata, tables, &broker.cleaner, shutdown);

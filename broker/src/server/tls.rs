@@ -58,10 +58,14 @@ impl NodeAdmission for Admission {
             principal,
             address: Ipv4Addr::UNSPECIFIED.into(),
         };
-        self.authorization.authorizer.as_ref().is_none_or(|it| {
-            it.operations(self.images.borrow().acls(), node, Resource::CLUSTER)
-                .contains(AclOperation::ClusterAction)
-        })
+        self.authorization
+            .authorizer
+            .as_ref()
+            .is_none_or(|authorizer| {
+                authorizer
+                    .operations(self.images.borrow().acls(), node, Resource::CLUSTER)
+                    .contains(AclOperation::ClusterAction)
+            })
     }
 }
 

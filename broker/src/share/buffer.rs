@@ -51,10 +51,11 @@ impl Buffer {
 
     /// Returns the run that has `offset`.
     pub(crate) fn find(&mut self, offset: Offset, isolation: IsolationLevel) -> Option<Arc<Run>> {
-        let fits = |it: &Kept| it.run.offsets.contains(&offset) && it.run.isolation == isolation;
+        let fits =
+            |kept: &Kept| kept.run.offsets.contains(&offset) && kept.run.isolation == isolation;
         let index = self.runs.iter().rposition(fits)?;
         self.runs[index..].rotate_left(1);
-        self.runs.last().map(|it| Arc::clone(&it.run))
+        self.runs.last().map(|kept| Arc::clone(&kept.run))
     }
 
     /// Keeps a run if the budget allows it.
@@ -77,7 +78,8 @@ impl Buffer {
 
     /// Drops the runs that are complete or old.
     pub(super) fn trim(&mut self, start_offset: Offset, now_ms: i64) {
-        self.runs
-            .retain(|it| it.run.offsets.end > start_offset && now_ms - it.read_ms < MAX_AGE_MS);
+        self.runs.retain(|kept| {
+            kept.run.offsets.end > start_offset && now_ms - kept.read_ms < MAX_AGE_MS
+        });
     }
 }

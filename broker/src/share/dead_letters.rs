@@ -48,8 +48,13 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
     let mut failures = 0_u32;
     loop {
         queue.has_dead_letters.notified().await;
-        let due = queue.with(|it| (it.ticket(), it.dead_letters().collect::<Vec<_>>()));
-        let Some((ticket, due)) = due.filter(|it| !it.1.is_empty()) else {
+        let due = queue.with(|partition| {
+            (
+                partition.ticket(),
+                partition.dead_letters().collect::<Vec<_>>(),
+            )
+        });
+        let Some((ticket, due)) = due.filter(|due| !due.1.is_empty()) else {
             continue;
         };
         // A replaced leader must not report records that its successor still delivers.
@@ -73,7 +78,7 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
                 broker.queues.metrics.dead_letter_errors.inc();
                 let is_lasting = failures > QUIET_ATTEMPTS
                     || matches!(error, Error::Owner(_))
-                    || matches!(&error, Error::Topic(it) if it.needs_operator());
+                    || matches!(&error, Error::Topic(cause) if cause.needs_operator());
                 queue
                     .are_dead_letters_failing
                     .store(is_lasting, Ordering::Relaxed);

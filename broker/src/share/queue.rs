@@ -73,7 +73,12 @@ impl Queue {
     pub(crate) fn with<T>(&self, call: impl FnOnce(&mut SharePartition) -> T) -> Option<T> {
         let mut guard = self.machine.lock();
         let machine = guard.as_mut()?;
-        let state = |it: &SharePartition| (it.ticket(), it.next_offset().unwrap_or(i64::MAX));
+        let state = |partition: &SharePartition| {
+            (
+                partition.ticket(),
+                partition.next_offset().unwrap_or(i64::MAX),
+            )
+        };
         let before = state(machine);
         let result = call(machine);
         let after = state(machine);
@@ -111,10 +116,11 @@ impl Queue {
     /// Waits until a change is stored.
     pub(crate) async fn until_saved(&self, ticket: Ticket) -> Result<(), Closed> {
         let mut saved = self.saved.subscribe();
-        let is_decided = |saved: &Result<Ticket, _>| !saved.is_ok_and(|it| it < ticket);
+        let is_decided =
+            |saved: &Result<Ticket, _>| !saved.is_ok_and(|saved_ticket| saved_ticket < ticket);
         let decided = saved.wait_for(is_decided).await;
         // The wait cannot fail, because `self` owns the sender.
-        decided.map_or(Err(Closed::Idle), |it| it.map(drop))
+        decided.map_or(Err(Closed::Idle), |saved| saved.map(drop))
     }
 
     /// Wakes `watch` once, when a fetch may have more to do.
@@ -129,7 +135,7 @@ impl Queue {
 
     pub(super) fn on_saved(&self, ticket: Ticket) {
         let before = self.saved.send_replace(Ok(ticket));
-        if before.is_ok_and(|it| it < self.ready_at.load(Ordering::SeqCst)) {
+        if before.is_ok_and(|previous| previous < self.ready_at.load(Ordering::SeqCst)) {
             self.fetches.wake();
         }
     }

@@ -56,7 +56,7 @@ impl Queues {
     /// Returns a group's queue, unless it has ended.
     pub(crate) fn get(&self, group_id: &str, id: PartitionId) -> Option<Arc<Queue>> {
         let queue = self.by_group.lock().get(group_id)?.get(&id).cloned();
-        queue.filter(|it| it.saved().is_ok())
+        queue.filter(|queue| queue.saved().is_ok())
     }
 
     /// Returns a group's queue, and whether this call has created it.
@@ -68,7 +68,7 @@ impl Queues {
         let id = partition.identity();
         let mut all = self.by_group.lock();
         let known = all.get(group_id).and_then(|group| group.get(&id));
-        if let Some(queue) = known.filter(|it| it.saved().is_ok()) {
+        if let Some(queue) = known.filter(|queue| queue.saved().is_ok()) {
             return Ok((Arc::clone(queue), false));
         }
         let epoch = partition.term_epoch().ok_or(PartitionError::NotLeader)?;
@@ -101,7 +101,10 @@ impl Queues {
         let Some(group) = all.get_mut(&queue.key.group_id) else {
             return;
         };
-        if group.get(&id).is_some_and(|it| Arc::ptr_eq(it, queue)) {
+        if group
+            .get(&id)
+            .is_some_and(|known| Arc::ptr_eq(known, queue))
+        {
             group.remove(&id);
         }
         if group.is_empty() {
@@ -115,7 +118,7 @@ impl Queues {
             // Retention may have removed the records since the last attempt.
             queue.are_dead_letters_failing.load(Ordering::Relaxed)
                 && queue
-                    .with(|it| it.dead_letters().next())
+                    .with(|partition| partition.dead_letters().next())
                     .flatten()
                     .is_some()
         })

@@ -47,7 +47,8 @@ impl Run {
         for index in 0..run.parts.len() {
             let mut position = 0;
             for header in headers(&run.parts[index])? {
-                while let Some(next) = aborted.next_if(|it| it.first_offset <= header.last_offset())
+                while let Some(next) =
+                    aborted.next_if(|transaction| transaction.first_offset <= header.last_offset())
                 {
                     aborting.insert(next.producer_id);
                 }
@@ -125,8 +126,8 @@ impl Run {
             let ranges = &acquisition.ranges;
             let is_acquired = |offset| {
                 ranges
-                    .get(ranges.partition_point(|it| it.offsets.end <= offset))
-                    .is_some_and(|it| it.offsets.start <= offset)
+                    .get(ranges.partition_point(|range| range.offsets.end <= offset))
+                    .is_some_and(|range| range.offsets.start <= offset)
             };
             match batch.compact(|record| is_acquired(record.offset), None) {
                 Ok(Compacted::Rewritten(batch)) => Some(Part::Batch(Arc::new(batch))),
@@ -137,7 +138,7 @@ impl Run {
             let must_trim = self.is_mostly_unused(*at, acquisition);
             self.batches(&[*at])
                 .into_iter()
-                .map(move |it| must_trim.then(|| trim(&it)).flatten().unwrap_or(it))
+                .map(move |batch| must_trim.then(|| trim(&batch)).flatten().unwrap_or(batch))
         });
         parts.collect()
     }
@@ -146,8 +147,8 @@ impl Run {
         let Extent {
             offsets, is_joined, ..
         } = &self.extents[extent];
-        let overlaps = acquisition.ranges.iter().map(|it| {
-            (it.offsets.end.min(offsets.end) - it.offsets.start.max(offsets.start)).max(0)
+        let overlaps = acquisition.ranges.iter().map(|range| {
+            (range.offsets.end.min(offsets.end) - range.offsets.start.max(offsets.start)).max(0)
         });
         *is_joined && overlaps.sum::<i64>() * 2 < offsets.end - offsets.start
     }
@@ -168,8 +169,8 @@ impl Run {
     }
 
     fn extend(&mut self, end: Offset, batch: Option<(usize, bool)>, part: usize, position: usize) {
-        let bytes = batch.map(|it| it.0);
-        let is_joined = batch.is_some_and(|it| it.1);
+        let bytes = batch.map(|batch| batch.0);
+        let is_joined = batch.is_some_and(|batch| batch.1);
         if end <= self.offsets.end {
             return;
         }

@@ -114,9 +114,10 @@ impl ShareStates {
                     &key.group_id,
                 )
             };
-            sender.is_none_or(|it| self.order.run(it, || ()).is_some())
+            sender.is_none_or(|sender| self.order.run(sender, || ()).is_some())
                 && (!is_action
-                    || coordinator() == Some(sender.map_or(self.node_id, |it| it.broker_id)))
+                    || coordinator()
+                        == Some(sender.map_or(self.node_id, |sender| sender.broker_id)))
         };
         self.local.submit(index, key, request, is_current).await
     }

@@ -69,7 +69,8 @@ impl Topic {
     pub(crate) fn wait_in_sync(&self, cluster: &Cluster) {
         for node in NODES {
             cluster.wait_until("three replicas in sync", || {
-                partition(cluster, node).filter(|it| it.isr_nodes.len() == NODES.len())
+                partition(cluster, node)
+                    .filter(|partition| partition.isr_nodes.len() == NODES.len())
             });
         }
     }
@@ -81,7 +82,7 @@ impl Topic {
             let appended = cluster.wait_until("an acknowledgement", || {
                 let mut response = cluster.call(self.leader(cluster), 9, &request)?;
                 let appended = response.responses[0].partition_responses.pop();
-                appended.filter(|it| !NOT_READY.contains(&it.error_code))
+                appended.filter(|response| !NOT_READY.contains(&response.error_code))
             });
             assert_eq!((appended.error_code, appended.base_offset), (0, self.end));
             self.end += RECORDS_PER_BATCH;
@@ -135,7 +136,9 @@ fn partition(
 ) -> Option<m::metadata_response::MetadataResponsePartition> {
     let request = m::MetadataRequest::default().with_topics(None);
     let topics = cluster.call(node, 9, &request)?.topics;
-    let mut topic = topics.into_iter().find(|it| it.name == Some(name()))?;
+    let mut topic = topics
+        .into_iter()
+        .find(|topic| topic.name == Some(name()))?;
     topic.partitions.pop()
 }
 

@@ -24,7 +24,11 @@ fn creation(topic: &str) -> AclCreation {
 fn create(broker: &Broker, version: i16, creations: Vec<AclCreation>) -> Vec<i16> {
     let request = m::CreateAclsRequest::default().with_creations(creations);
     let response: m::CreateAclsResponse = broker.call(version, &request);
-    response.results.iter().map(|it| it.error_code).collect()
+    response
+        .results
+        .iter()
+        .map(|result| result.error_code)
+        .collect()
 }
 
 /// Returns the error code and the number of resources.
@@ -54,7 +58,7 @@ fn delete(broker: &Broker, version: i16) -> Vec<(i16, usize)> {
     let response: m::DeleteAclsResponse = broker.call(version, &request);
     let results = response.filter_results.iter();
     results
-        .map(|it| (it.error_code, it.matching_acls.len()))
+        .map(|result| (result.error_code, result.matching_acls.len()))
         .collect()
 }
 

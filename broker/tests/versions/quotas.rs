@@ -99,12 +99,17 @@ fn the_last_name_of_a_type_and_the_first_entry_of_an_entity_count() {
     let results = response
         .entries
         .iter()
-        .map(|it| (it.entity.len(), it.error_code));
+        .map(|entry| (entry.entity.len(), entry.error_code));
     assert_eq!(results.collect::<Vec<_>>(), [(1, 42), (1, 0)]);
     let response: m::DescribeClientQuotasResponse =
         broker.call(1, &m::DescribeClientQuotasRequest::default());
     let stored = response.entries.iter().flatten();
-    let stored = stored.map(|it| (it.entity[0].entity_name.as_deref(), it.values[0].value));
+    let stored = stored.map(|entry| {
+        (
+            entry.entity[0].entity_name.as_deref(),
+            entry.values[0].value,
+        )
+    });
     assert_eq!(
         stored.collect::<Vec<_>>(),
         [(Some("b"), 1.0), (Some("c"), 3.0)]

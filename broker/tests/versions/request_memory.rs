@@ -83,7 +83,8 @@ fn stalled_clients_are_disconnected_when_memory_is_needed() {
 /// Returns a fetch that waits for a day. `padding_bytes` makes the request larger.
 fn long_poll(broker: &Broker, padding_bytes: usize) -> Bytes {
     let mut request = fetch_request(broker, 12, "empty", 0);
-    (request.min_bytes, request.max_wait_ms) = (1, 86_400_000);
+    request.min_bytes = 1;
+    request.max_wait_ms = 86_400_000;
     let padding = Bytes::from(vec![0; padding_bytes]);
     request.unknown_tagged_fields.insert(99, padding);
     let mut body = BytesMut::new();

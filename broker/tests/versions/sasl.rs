@@ -69,7 +69,11 @@ fn credentials_are_changed_per_user_and_survive_a_kill() {
                 .with_mechanism(1),
         ]);
     let response: m::AlterUserScramCredentialsResponse = broker.call(0, &request);
-    let codes: Vec<_> = response.results.iter().map(|it| it.error_code).collect();
+    let codes: Vec<_> = response
+        .results
+        .iter()
+        .map(|result| result.error_code)
+        .collect();
     assert_eq!(codes, [0, 33, 93, 92, 91]);
     let broker = broker.kill_and_restart(&[]);
     let response: m::DescribeUserScramCredentialsResponse =

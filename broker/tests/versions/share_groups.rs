@@ -112,7 +112,7 @@ fn fetch(
     partition
         .acquired_records
         .iter()
-        .map(|it| (it.first_offset, it.last_offset, it.delivery_count))
+        .map(|range| (range.first_offset, range.last_offset, range.delivery_count))
         .collect()
 }
 
@@ -158,8 +158,10 @@ fn offsets(broker: &Broker, version: i16) -> Vec<(i64, i64)> {
     let partitions = response.groups[0]
         .topics
         .iter()
-        .flat_map(|it| &it.partitions);
-    partitions.map(|it| (it.start_offset, it.lag)).collect()
+        .flat_map(|topic| &topic.partitions);
+    partitions
+        .map(|partition| (partition.start_offset, partition.lag))
+        .collect()
 }
 
 fn alter(broker: &Broker, offset: i64) -> i16 {

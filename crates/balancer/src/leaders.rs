@@ -72,7 +72,7 @@ fn explain(model: &mut Model<'_>, pairs: &[(BrokerId, BrokerId)]) {
     if !model.moves.is_empty() {
         return;
     }
-    for from in pairs.iter().map(|it| it.0).collect::<BTreeSet<_>>() {
+    for from in pairs.iter().map(|pair| pair.0).collect::<BTreeSet<_>>() {
         for at in led_by(model, from).collect::<Vec<_>>() {
             model.skip(at, Goal::Leaders, from, Obstacle::NoGain);
         }

@@ -138,7 +138,10 @@ fn explain(model: &mut Model<'_>, scale: &Scale) {
             .collect();
         // The first obstacle in their order is the one that an operator can most easily remove.
         let first = refused.iter().map(|(obstacle, _)| *obstacle).min();
-        for (obstacle, at) in refused.into_iter().filter(|it| Some(it.0) == first) {
+        for (obstacle, at) in refused
+            .into_iter()
+            .filter(|refusal| Some(refusal.0) == first)
+        {
             model.skip(at, pair.goal, pair.from, obstacle);
         }
     }
@@ -156,8 +159,8 @@ impl Scale {
     fn of(model: &Model<'_>) -> Self {
         let count = model.balanced().count().max(1) as f64;
         let shares = || model.balanced().map(|node| node.share);
-        let replicas: u128 = shares().map(|it| u128::from(it.replicas)).sum();
-        let bytes: u128 = shares().map(|it| u128::from(it.local_bytes)).sum();
+        let replicas: u128 = shares().map(|share| u128::from(share.replicas)).sum();
+        let bytes: u128 = shares().map(|share| u128::from(share.local_bytes)).sum();
         Self {
             replicas: (replicas as f64 / count).max(1.0),
             bytes: (bytes as f64 / count).max(MIN_AVERAGE_BYTES),

@@ -59,8 +59,14 @@ impl<'c> Model<'c> {
             by_topic: vec![0; topic_numbers.last().map_or(0, |last| last + 1)],
         };
         let registered = cluster.brokers.iter();
-        let mut nodes: BTreeMap<_, _> = registered.map(|it| (it.id, node(it.clone()))).collect();
-        for id in cluster.partitions.iter().flat_map(|it| &*it.state.replicas) {
+        let mut nodes: BTreeMap<_, _> = registered
+            .map(|broker| (broker.id, node(broker.clone())))
+            .collect();
+        for id in cluster
+            .partitions
+            .iter()
+            .flat_map(|partition| &*partition.state.replicas)
+        {
             nodes.entry(*id).or_insert_with(|| node(unregistered(*id)));
         }
         let mut model = Self {

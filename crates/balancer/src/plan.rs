@@ -33,18 +33,23 @@ impl Plan {
     /// Leaders move first if that evens out the traffic, because it copies nothing. Otherwise they
     /// move last, because moves of replicas also change them.
     pub fn next_moves(&self, max_running: usize) -> Vec<&Move> {
-        let (leaders, mut replicas): (Vec<_>, Vec<_>) =
-            self.moves.iter().partition(|it| !it.changes_replicas());
-        if leaders.iter().any(|it| it.is_for_traffic) {
-            return leaders.into_iter().filter(|it| it.is_for_traffic).collect();
+        let (leaders, mut replicas): (Vec<_>, Vec<_>) = self
+            .moves
+            .iter()
+            .partition(|planned| !planned.changes_replicas());
+        if leaders.iter().any(|planned| planned.is_for_traffic) {
+            return leaders
+                .into_iter()
+                .filter(|planned| planned.is_for_traffic)
+                .collect();
         }
         if replicas.is_empty() && self.running.is_empty() {
             return leaders;
         }
         let mut free = max_running.saturating_sub(self.running.len());
-        replicas.retain(|it| {
-            let may_start = it.is_redirect || free > 0;
-            free = free.saturating_sub(usize::from(!it.is_redirect));
+        replicas.retain(|planned| {
+            let may_start = planned.is_redirect || free > 0;
+            free = free.saturating_sub(usize::from(!planned.is_redirect));
             may_start
         });
         replicas

@@ -27,7 +27,7 @@ pub fn plan(cluster: &Cluster, options: Options) -> Plan {
     let is_truncated = model.is_full();
     let mut moves = model.moves;
     // Redirects must not be cut off, because stuck moves may block all others.
-    moves.sort_by_key(|it| !it.is_redirect);
+    moves.sort_by_key(|planned| !planned.is_redirect);
     moves.truncate(options.max_moves);
     Plan {
         brokers,

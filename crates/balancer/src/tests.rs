@@ -64,7 +64,8 @@ fn draining(mut cluster: Cluster, id: usize) -> Cluster {
 
 fn stop(cluster: &mut Cluster, id: usize) {
     let broker = &mut cluster.brokers[id];
-    (broker.is_alive, broker.room_bytes) = (false, None);
+    broker.is_alive = false;
+    broker.room_bytes = None;
     let id = broker.id;
     for partition in &mut cluster.partitions {
         if let Some(next) = partition.state.without(id, 1, |_| true) {
@@ -75,7 +76,8 @@ fn stop(cluster: &mut Cluster, id: usize) {
 
 fn state_of<'c>(cluster: &'c mut Cluster, step: &Move) -> &'c mut PartitionState {
     let mut partitions = cluster.partitions.iter_mut();
-    let found = partitions.find(|it| it.topic == step.topic && it.index == step.partition);
+    let found = partitions
+        .find(|partition| partition.topic == step.topic && partition.index == step.partition);
     &mut found.unwrap().state
 }
 
@@ -92,8 +94,14 @@ fn start(cluster: &mut Cluster, step: &Move) {
 
 /// Lets the new replicas of up to `count` running moves catch up.
 fn catch_up(cluster: &mut Cluster, count: usize) {
-    let states = cluster.partitions.iter_mut().map(|it| &mut it.state);
-    for state in states.filter(|it| it.reassignment.is_some()).take(count) {
+    let states = cluster
+        .partitions
+        .iter_mut()
+        .map(|partition| &mut partition.state);
+    for state in states
+        .filter(|state| state.reassignment.is_some())
+        .take(count)
+    {
         let adding = state.reassignment.as_ref().unwrap().adding();
         state.isr = state.isr.iter().copied().chain(adding).collect();
         *state = state.clone().finish_reassignment();
@@ -111,8 +119,8 @@ fn settle(cluster: &mut Cluster, options: Options, limit: usize, finished: usize
         for step in plan.next_moves(limit) {
             start(cluster, step);
         }
-        let states = cluster.partitions.iter().map(|it| &it.state);
-        assert!(states.filter(|it| it.reassignment.is_some()).count() <= limit);
+        let states = cluster.partitions.iter().map(|partition| &partition.state);
+        assert!(states.filter(|state| state.reassignment.is_some()).count() <= limit);
         catch_up(cluster, finished);
     }
     panic!("the planner does not settle");
@@ -136,7 +144,7 @@ fn check(cluster: &Cluster, plan: &Plan) {
         let added: Vec<_> = step
             .to
             .iter()
-            .filter(|it| !step.from.contains(it))
+            .filter(|id| !step.from.contains(id))
             .collect();
         for id in &added {
             assert!(broker(id).is_alive && broker(id).placement == Placement::Open);
@@ -147,11 +155,14 @@ fn check(cluster: &Cluster, plan: &Plan) {
 }
 
 fn obstacles(plan: &Plan) -> Vec<Obstacle> {
-    plan.skipped.iter().map(|it| it.obstacle).collect()
+    plan.skipped
+        .iter()
+        .map(|skipped| skipped.obstacle)
+        .collect()
 }
 
 fn spread(plan: &Plan, of: impl Fn(Share) -> u64) -> u64 {
-    let values = plan.brokers.iter().map(|it| of(it.before));
+    let values = plan.brokers.iter().map(|broker| of(broker.before));
     values.clone().max().unwrap() - values.min().unwrap()
 }
 
@@ -275,7 +286,7 @@ fn a_large_cluster_gets_a_full_plan_that_spreads_its_topics() {
         partition.topic = TopicName::new(&format!("t{}", partition.index / 200)).unwrap();
     }
     let plan = plan(&cluster, BALANCE);
-    let topics: BTreeSet<_> = plan.moves.iter().map(|it| &it.topic).collect();
+    let topics: BTreeSet<_> = plan.moves.iter().map(|step| &step.topic).collect();
     assert_eq!((plan.moves.len(), topics.len()), (1000, 100));
 }
 
@@ -286,7 +297,9 @@ fn large_and_small_partitions_are_exchanged() {
         partition.size = Some(untiered(10 * GIB));
     }
     let plan = settle(&mut cluster, BALANCE, 1, 1);
-    assert!(spread(&plan, |it| it.replicas) == 0 && spread(&plan, |it| it.local_bytes) == 0);
+    assert!(
+        spread(&plan, |share| share.replicas) == 0 && spread(&plan, |share| share.local_bytes) == 0
+    );
 }
 
 #[test]
@@ -308,8 +321,10 @@ fn a_new_broker_gets_its_share_of_each_topic_and_of_the_leaders() {
         partition.topic = TopicName::new("u").unwrap();
     }
     let plan = settle(&mut cluster, BALANCE, 4, 3);
-    assert!(spread(&plan, |it| it.replicas) == 0 && spread(&plan, |it| it.leaders) == 0);
-    let has_new = |it: &&Partition| it.state.replicas.contains(&BrokerId(3));
+    assert!(
+        spread(&plan, |share| share.replicas) == 0 && spread(&plan, |share| share.leaders) == 0
+    );
+    let has_new = |partition: &&Partition| partition.state.replicas.contains(&BrokerId(3));
     assert_eq!(cluster.partitions[..12].iter().filter(has_new).count(), 9);
 }
 
@@ -320,7 +335,10 @@ fn any_cluster(racks: &'static str, max_bytes: u64) -> impl Strategy<Value = Clu
         let replicas = subsequence(all, 1..=racks.len().min(3)).prop_shuffle();
         let partition = (replicas, 0..=max_bytes, any::<bool>());
         prop::collection::vec(partition, 0..30).prop_map(move |partitions| {
-            let assignment: Vec<_> = partitions.iter().map(|it| it.0.as_slice()).collect();
+            let assignment: Vec<_> = partitions
+                .iter()
+                .map(|partition| partition.0.as_slice())
+                .collect();
             let mut cluster = cluster(&racks, &assignment);
             for (partition, (_, bytes, is_tiered)) in cluster.partitions.iter_mut().zip(&partitions)
             {
@@ -358,9 +376,9 @@ proptest! {
         let options = Options { must_balance, ..BALANCE };
         prop_assert_eq!(plan(&cluster, options), plan(&cluster.clone(), options));
         let plan = settle(&mut cluster, options, limit, finished);
-        for broker in plan.brokers.iter().filter(|it| it.placement == Placement::Draining) {
-            let skipped = plan.skipped.iter().filter(|it| it.broker == broker.id && it.goal == Goal::Drain);
-            prop_assert_eq!(skipped.map(|it| it.partitions).sum::<u64>(), broker.before.replicas);
+        for broker in plan.brokers.iter().filter(|broker| broker.placement == Placement::Draining) {
+            let skipped = plan.skipped.iter().filter(|skipped| skipped.broker == broker.id && skipped.goal == Goal::Drain);
+            prop_assert_eq!(skipped.map(|skipped| skipped.partitions).sum::<u64>(), broker.before.replicas);
         }
     }
 
@@ -376,7 +394,7 @@ proptest! {
     #[test]
     fn balancing_uses_all_racks_and_elects_the_preferred_leaders(mut cluster in any_cluster("[abc]{2,6}", 20 * GIB), (limit, finished) in any_pace()) {
         prop_assert!(settle(&mut cluster, BALANCE, limit, finished).is_settled());
-        let racks: BTreeSet<_> = cluster.brokers.iter().map(|it| &it.rack).collect();
+        let racks: BTreeSet<_> = cluster.brokers.iter().map(|broker| &broker.rack).collect();
         for Partition { state, .. } in &cluster.partitions {
             let used: BTreeSet<_> = state.replicas.iter().map(|id| &cluster.brokers[id.0 as usize].rack).collect();
             prop_assert_eq!(used.len(), racks.len().min(state.replicas.len()));
@@ -387,6 +405,6 @@ proptest! {
     #[test]
     fn small_partitions_in_one_rack_are_spread_evenly(mut cluster in any_cluster("a{2,6}", 1 << 20), (limit, finished) in any_pace()) {
         let plan = settle(&mut cluster, Options { tolerance_percent: 0, ..BALANCE }, limit, finished);
-        prop_assert!(spread(&plan, |it| it.replicas) <= 1);
+        prop_assert!(spread(&plan, |share| share.replicas) <= 1);
     }
 }

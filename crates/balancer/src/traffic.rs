@@ -59,7 +59,7 @@ pub(crate) fn plan(model: &mut Model<'_>) {
                 push(model, at, shift, to, from);
             }
             let is_changed = |id| id == from || id == to;
-            exhausted.retain(|it| !is_changed(it.0) && !is_changed(it.1));
+            exhausted.retain(|pair| !is_changed(pair.0) && !is_changed(pair.1));
             band = means.tolerance;
         }
     }
@@ -79,7 +79,7 @@ fn push(model: &mut Model<'_>, at: usize, shift: Shift, from: BrokerId, to: Brok
 /// Returns by how much the squares fall if `moved` crosses a difference of `gap`, less the margin.
 fn gain(gap: Loads, moved: Loads, margin: f64) -> f64 {
     let each = gap.into_iter().zip(moved);
-    each.map(|(gap, it)| it * (gap - it) - margin * it.abs())
+    each.map(|(gap, load)| load * (gap - load) - margin * load.abs())
         .sum()
 }
 
@@ -88,20 +88,20 @@ fn minus(a: Loads, b: Loads) -> Loads {
 }
 
 fn is_quiet(moved: Loads) -> bool {
-    moved.iter().all(|it| it.abs() < QUIET)
+    moved.iter().all(|load| load.abs() < QUIET)
 }
 
 impl Means {
     pub(crate) fn of(model: &Model<'_>) -> Self {
         let count = model.balanced().count().max(1) as f64;
         let mean = |of: fn(Share) -> u64| {
-            let sum: f64 = model.balanced().map(|it| of(it.share) as f64).sum();
-            Some(sum / count).filter(|it| *it >= MIN_TRAFFIC as f64)
+            let sum: f64 = model.balanced().map(|node| of(node.share) as f64).sum();
+            Some(sum / count).filter(|mean| *mean >= MIN_TRAFFIC as f64)
         };
         Self {
             of: [
-                mean(|it| it.led_bytes_per_second),
-                mean(|it| it.stored_bytes_per_second),
+                mean(|share| share.led_bytes_per_second),
+                mean(|share| share.stored_bytes_per_second),
             ],
             tolerance: (model.options.tolerance_percent as f64 / 100.0).max(MARGIN),
         }
@@ -145,7 +145,7 @@ impl Means {
     fn excess(&self, model: &Model<'_>, id: BrokerId) -> Loads {
         let share = model.node(id).share;
         let loads = self.scaled([share.led_bytes_per_second, share.stored_bytes_per_second]);
-        minus(loads, self.of.map(|it| f64::from(it.is_some())))
+        minus(loads, self.of.map(|mean| f64::from(mean.is_some())))
     }
 
     fn moved(&self, model: &Model<'_>, at: usize, shift: Shift, from: BrokerId) -> Loads {
@@ -172,7 +172,7 @@ impl Means {
     ) -> Option<Pair> {
         let all: Vec<_> = model
             .balanced()
-            .map(|it| (it.broker.id, self.excess(model, it.broker.id)))
+            .map(|node| (node.broker.id, self.excess(model, node.broker.id)))
             .collect();
         let mut widest = (MARGIN, None);
         for ((from, high), (to, low)) in all.iter().flat_map(|a| all.iter().map(move |b| (a, b))) {
@@ -200,12 +200,12 @@ impl Means {
         let gap = minus(self.excess(model, from), self.excess(model, to));
         let best = |all: &mut dyn Iterator<Item = (Loads, (usize, Option<usize>))>| {
             let gains = all
-                .filter(|it| !is_quiet(it.0))
-                .map(|(moved, it)| (gain(gap, moved, MARGIN), it));
+                .filter(|candidate| !is_quiet(candidate.0))
+                .map(|(moved, moves)| (gain(gap, moved, MARGIN), moves));
             gains
-                .filter(|it| it.0 > 0.0)
+                .filter(|candidate| candidate.0 > 0.0)
                 .max_by(|a, b| a.0.total_cmp(&b.0))
-                .map(|it| it.1)
+                .map(|candidate| candidate.1)
         };
         let there = self.candidates(model, shift, from, to);
         best(&mut there.iter().map(|(at, moved)| (*moved, (*at, None)))).or_else(|| {
@@ -223,7 +223,10 @@ impl Means {
                     .map(move |b| (minus(a.1, b.1), (a.0, Some(b.0))))
             });
             // An exchange costs two moves, so it must shift a clear share.
-            best(&mut both.filter(|it| it.0.iter().any(|it| it.abs() >= MARGIN / 2.0)))
+            best(
+                &mut both
+                    .filter(|exchange| exchange.0.iter().any(|load| load.abs() >= MARGIN / 2.0)),
+            )
         })
     }
 

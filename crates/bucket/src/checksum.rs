@@ -116,7 +116,7 @@ impl Checksum {
     pub(crate) fn announced(self) -> Option<&'static str> {
         let crc = self
             .algorithm
-            .filter(|it| it.is_crc() && self.kind == StoreKind::S3);
+            .filter(|algorithm| algorithm.is_crc() && self.kind == StoreKind::S3);
         crc.map(Algorithm::name)
     }
 

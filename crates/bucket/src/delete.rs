@@ -116,7 +116,7 @@ async fn delete_batch(store: &dyn ObjectStore, paths: Vec<Path>) -> object_store
         .await;
     let mut errors = outcomes.into_iter().filter_map(Result::err);
     errors
-        .find(|it| !matches!(it, object_store::Error::NotFound { .. }))
+        .find(|error| !matches!(error, object_store::Error::NotFound { .. }))
         .map_or(Ok(()), Err)
 }
 
@@ -137,7 +137,9 @@ async fn delete_objects(rest: &Rest, paths: &[Path]) -> object_store::Result<()>
         .header(header::CONTENT_TYPE, "application/xml")
         .header("content-md5", BASE64_STANDARD.encode(md5));
     let Reply::DeleteResult { failed } = parse_xml(rest.send_body(request, body).await?.body())?;
-    let Some(Failed { key, code, message }) = failed.into_iter().find(|it| it.code != "NoSuchKey")
+    let Some(Failed { key, code, message }) = failed
+        .into_iter()
+        .find(|failure| failure.code != "NoSuchKey")
     else {
         return Ok(());
     };

@@ -79,7 +79,7 @@ impl BucketErrorKind {
             404 => Self::NotFound,
             408 => Self::Timeout,
             400 if message.contains("<Code>RequestTimeout</Code>") => Self::Timeout,
-            400 if element(message, "Code").is_some_and(|it| DAMAGED_BODY.contains(&it)) => {
+            400 if element(message, "Code").is_some_and(|code| DAMAGED_BODY.contains(&code)) => {
                 Self::Server
             }
             400 if Misconfiguration::from_message(message)
@@ -87,7 +87,7 @@ impl BucketErrorKind {
             {
                 Self::Credentials
             }
-            409 if element(message, "Code").is_some_and(|it| it.starts_with("FeatureNot")) => {
+            409 if element(message, "Code").is_some_and(|code| code.starts_with("FeatureNot")) => {
                 Self::Unsupported
             }
             409 | 412 => Self::Conflict,
@@ -151,7 +151,8 @@ pub(crate) struct Classified {
 
 impl Classified {
     fn find<'e>(error: &'e (dyn StdError + 'static)) -> Option<&'e Self> {
-        std::iter::successors(Some(error), |it| (*it).source()).find_map(|it| it.downcast_ref())
+        std::iter::successors(Some(error), |cause| (*cause).source())
+            .find_map(|cause| cause.downcast_ref())
     }
 }
 
@@ -237,7 +238,7 @@ impl BucketError {
                 .trim_end_matches([':', ' ', '\n'])
                 .replace("Generic object store error: ", "");
         };
-        match element(&text, "Message").and_then(|it| it.lines().next()) {
+        match element(&text, "Message").and_then(|message| message.lines().next()) {
             Some(message) => format!("{code}: {message}"),
             None => code.to_owned(),
         }

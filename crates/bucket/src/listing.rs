@@ -118,14 +118,18 @@ impl<'b> Listing<'b> {
             all
         };
         page.objects
-            .retain(|it| Some(it.location.as_ref()) > options.offset.as_deref());
+            .retain(|object| Some(object.location.as_ref()) > options.offset.as_deref());
         Ok(Some(Children {
             prefixes: page
                 .common_prefixes
                 .iter()
-                .map(|it| bucket.key_of(it))
+                .map(|prefix| bucket.key_of(prefix))
                 .collect(),
-            objects: page.objects.into_iter().map(|it| bucket.info(it)).collect(),
+            objects: page
+                .objects
+                .into_iter()
+                .map(|object| bucket.info(object))
+                .collect(),
         }))
     }
 
@@ -136,7 +140,7 @@ impl<'b> Listing<'b> {
     ) -> Result<ListResult, BucketError> {
         let bucket = self.bucket;
         let start = self.bucket.path_prefix(self.prefix);
-        let start = Some(&*start).filter(|it| !it.is_empty());
+        let start = Some(&*start).filter(|prefix| !prefix.is_empty());
         let mut policy = bucket.retry.list;
         if options.page_token.is_some() {
             // As in a multipart upload, a failure would waste all earlier requests.
@@ -152,7 +156,7 @@ impl<'b> Listing<'b> {
         let list = || async move { Ok((store.list_paginated(start, sent.clone()).await?, 0)) };
         let page = bucket.retrying(Op::List, self.prefix, policy, list).await?;
         let mut next = options.clone();
-        next.page_token = page.page_token.filter(|it| !it.is_empty());
+        next.page_token = page.page_token.filter(|token| !token.is_empty());
         let has_more = match (&next.page_token, page.result.objects.last()) {
             (Some(token), _) if !self.seen_tokens.insert(token.clone()) => {
                 let why = "the listing repeats a page";
@@ -203,7 +207,7 @@ async fn list_local(
     let mut found = bucket.store.list_with_delimiter(Some(path)).await?;
     found
         .common_prefixes
-        .retain(|it| it.as_ref() != LOST_AND_FOUND);
+        .retain(|prefix| prefix.as_ref() != LOST_AND_FOUND);
     if !is_level {
         for folder in std::mem::take(&mut found.common_prefixes) {
             match below(&folder).await {

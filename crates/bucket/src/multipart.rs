@@ -69,7 +69,7 @@ impl Bucket {
         let finished = finished.await;
         if finished
             .as_ref()
-            .is_err_and(|it| it.outcome() == Outcome::NotDone)
+            .is_err_and(|error| error.outcome() == Outcome::NotDone)
         {
             self.abort(key, upload).await;
         }

@@ -59,7 +59,10 @@ impl Bucket {
     /// is still running only tries another checksum.
     pub async fn abort_probes(&self, uploads: &[UnfinishedUpload]) {
         let before_ms = self.clock.now_ms() - ABANDONED_AFTER_MS;
-        for upload in uploads.iter().filter(|it| it.key.starts_with("probe/")) {
+        for upload in uploads
+            .iter()
+            .filter(|upload| upload.key.starts_with("probe/"))
+        {
             let may_be_needed =
                 upload.key.starts_with("probe/doctor-") && upload.started_ms > before_ms;
             if !may_be_needed && let Err(error) = self.abort_unfinished(upload).await {

@@ -94,8 +94,8 @@ impl Bucket {
         let found = self.retrying(Op::Head, key, self.retry.read, head).await?;
         let mut classes = CLASS_HEADERS
             .iter()
-            .filter_map(|it| found.headers().get(*it));
-        Ok(classes.any(|class| FREE_TO_READ.iter().all(|it| class != it)))
+            .filter_map(|header| found.headers().get(*header));
+        Ok(classes.any(|class| FREE_TO_READ.iter().all(|free| class != free)))
     }
 
     async fn try_set_class(

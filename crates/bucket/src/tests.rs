@@ -182,7 +182,8 @@ async fn r16_r17_only_transient_errors_are_retried() {
 async fn request_without_response_times_out() {
     let mut options = options();
     for policy in [&mut options.retry.read, &mut options.retry.write] {
-        (policy.attempts, policy.request_timeout) = (2, Duration::from_millis(20));
+        policy.attempts = 2;
+        policy.request_timeout = Duration::from_millis(20);
     }
     let store = FaultyStore::in_memory();
     let bucket = Bucket::over_store(Arc::clone(&store), options, &mut Registry::default());

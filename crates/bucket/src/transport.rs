@@ -181,7 +181,7 @@ fn is_web_page(body: &[u8]) -> bool {
     let starts_with = |start: &[u8]| {
         body.trim_ascii_start()
             .get(..start.len())
-            .is_some_and(|it| it.eq_ignore_ascii_case(start))
+            .is_some_and(|head| head.eq_ignore_ascii_case(start))
     };
     starts_with(b"<!doctype html") || starts_with(b"<html")
 }

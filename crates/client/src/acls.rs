@@ -37,10 +37,14 @@ pub async fn all(client: &impl Client) -> Result<Option<BTreeSet<Acl>>> {
 
 /// Returns the ACLs that match a filter.
 pub async fn describe(client: &impl Client, filter: &DescribeAclsRequest) -> Result<Vec<Acl>> {
-    let it = client.send(To::Controller, filter).await?;
-    check(SUBJECT, it.error_code, it.error_message.as_deref())?;
-    let each = it.resources.iter().flat_map(|resource| {
-        resource.acls.iter().map(|it| {
+    let response = client.send(To::Controller, filter).await?;
+    check(
+        SUBJECT,
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let each = response.resources.iter().flat_map(|resource| {
+        resource.acls.iter().map(|acl| {
             Some(Acl {
                 pattern: ResourcePattern {
                     kind: ResourceType::from_id(resource.resource_type)?,
@@ -48,10 +52,10 @@ pub async fn describe(client: &impl Client, filter: &DescribeAclsRequest) -> Res
                     name: resource.resource_name.to_string(),
                 },
                 entry: AclEntry {
-                    principal: it.principal.to_string(),
-                    host: it.host.to_string(),
-                    operation: AclOperation::from_id(it.operation)?,
-                    permission: Permission::from_id(it.permission_type)?,
+                    principal: acl.principal.to_string(),
+                    host: acl.host.to_string(),
+                    operation: AclOperation::from_id(acl.operation)?,
+                    permission: Permission::from_id(acl.permission_type)?,
                 },
             })
         })
@@ -78,7 +82,7 @@ pub async fn create(client: &impl Client, acls: &[Acl]) -> Result<()> {
     worst(
         results
             .iter()
-            .map(|it| check(SUBJECT, it.error_code, it.error_message.as_deref())),
+            .map(|result| check(SUBJECT, result.error_code, result.error_message.as_deref())),
     )
 }
 
@@ -98,8 +102,8 @@ pub async fn delete(client: &impl Client, acls: &[Acl]) -> Result<usize> {
     let mut count = 0;
     for result in client.send(To::Controller, &request).await?.filter_results {
         check(SUBJECT, result.error_code, result.error_message.as_deref())?;
-        for it in result.matching_acls {
-            check(SUBJECT, it.error_code, it.error_message.as_deref())?;
+        for acl in result.matching_acls {
+            check(SUBJECT, acl.error_code, acl.error_message.as_deref())?;
             count += 1;
         }
     }
@@ -110,7 +114,7 @@ pub async fn delete(client: &impl Client, acls: &[Acl]) -> Result<usize> {
 pub fn fault(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
     if [&pattern.name, &entry.principal, &entry.host]
         .iter()
-        .any(|it| !(1..=MAX_BYTES).contains(&it.len()))
+        .any(|text| !(1..=MAX_BYTES).contains(&text.len()))
     {
         Some("an ACL's name, principal and host must have 1 to 4096 bytes")
     } else if pattern.kind == ResourceType::Cluster && pattern.name != Resource::CLUSTER.name {
@@ -153,8 +157,9 @@ pub fn parse_principal(text: &str) -> std::result::Result<String, &'static str> 
 /// Parses an operation such as `read` or `describe-configs`.
 pub fn parse_operation(text: &str) -> std::result::Result<AclOperation, String> {
     let all = || (0..i8::MAX).filter_map(AclOperation::from_id);
-    let found = all().find(|it| {
-        it.name()
+    let found = all().find(|operation| {
+        operation
+            .name()
             .eq_ignore_ascii_case(&text.replace(['-', '_'], ""))
     });
     found.ok_or_else(|| {

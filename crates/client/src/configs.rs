@@ -47,9 +47,13 @@ impl Resource<'_> {
         let request = DescribeConfigsRequest::default()
             .with_include_documentation(has_docs)
             .with_resources(vec![resource]);
-        let it = only(client.send(to, &request).await?.results)?;
-        check_existing(&self.title(), it.error_code, it.error_message.as_deref())?;
-        Ok(it.configs)
+        let result = only(client.send(to, &request).await?.results)?;
+        check_existing(
+            &self.title(),
+            result.error_code,
+            result.error_message.as_deref(),
+        )?;
+        Ok(result.configs)
     }
 
     /// Sets the settings that have a value, and removes the others.
@@ -73,8 +77,12 @@ impl Resource<'_> {
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(vec![resource])
             .with_validate_only(is_dry_run);
-        let it = only(client.send(to, &request).await?.responses)?;
-        check_existing(&self.title(), it.error_code, it.error_message.as_deref())
+        let response = only(client.send(to, &request).await?.responses)?;
+        check_existing(
+            &self.title(),
+            response.error_code,
+            response.error_message.as_deref(),
+        )
     }
 
     /// Returns Kafka's id of the resource type, the name in a request, and the receiver.

@@ -67,7 +67,7 @@ impl Error {
 pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
     use ErrorCode as Code;
     let known = Code::from_code(code);
-    let message = message.filter(|it| !it.is_empty());
+    let message = message.filter(|message| !message.is_empty());
     let kind = known.unwrap_or(Code::UnknownServerError);
     let why = match kind {
         Code::None => return Ok(()),
@@ -88,9 +88,11 @@ pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
         Code::RequestTimedOut | Code::NotController => {
             "the cluster did not respond in time, and may still complete the request"
         }
-        _ => message.map_or("the broker refused", |it| it.trim_end_matches('.')),
+        _ => message.map_or("the broker refused", |message| {
+            message.trim_end_matches('.')
+        }),
     };
-    let name = known.map_or_else(|| format!("error {code}"), |it| format!("{it:?}"));
+    let name = known.map_or_else(|| format!("error {code}"), |code| format!("{code:?}"));
     Err(Error::Code(kind, format!("{subject}: {why} ({name})")))
 }
 

@@ -49,17 +49,21 @@ pub async fn committed(
     let title = format!("group {name}");
     let mut all = ByTopic::<Progress>::new();
     check(&title, response.error_code, None)?;
-    for topic in response.topics.iter().filter(|it| is_wanted(&it.name)) {
-        for it in &topic.partitions {
-            check(&title, it.error_code, None)?;
-            if it.committed_offset >= 0 {
+    for topic in response
+        .topics
+        .iter()
+        .filter(|topic| is_wanted(&topic.name))
+    {
+        for partition in &topic.partitions {
+            check(&title, partition.error_code, None)?;
+            if partition.committed_offset >= 0 {
                 let progress = Progress {
-                    offset: Some(it.committed_offset),
-                    metadata: it.metadata.as_deref().unwrap_or_default().to_owned(),
+                    offset: Some(partition.committed_offset),
+                    metadata: partition.metadata.as_deref().unwrap_or_default().to_owned(),
                     share_lag: None,
                 };
                 let offsets = all.entry(topic.name.to_string()).or_default();
-                offsets.insert(it.partition_index, progress);
+                offsets.insert(partition.partition_index, progress);
             }
         }
     }
@@ -81,15 +85,17 @@ pub(crate) async fn starts(
     check(&title, group.error_code, group.error_message.as_deref())?;
     for topic in group.topics {
         // A report must also work while a partition has no leader.
-        for it in &topic.partitions {
-            if it.error_code == 0 && it.start_offset < 0 {
-                unstarted.push((topic.topic_name.to_string(), it.partition_index));
+        for partition in &topic.partitions {
+            if partition.error_code == 0 && partition.start_offset < 0 {
+                unstarted.push((topic.topic_name.to_string(), partition.partition_index));
                 continue;
             }
-            let known = |value| Some(value).filter(|value| it.error_code == 0 && *value >= 0);
+            let known =
+                |value| Some(value).filter(|value| partition.error_code == 0 && *value >= 0);
             let offsets = all.entry(topic.topic_name.to_string()).or_default();
-            let progress = offsets.entry(it.partition_index).or_default();
-            (progress.offset, progress.share_lag) = (known(it.start_offset), known(it.lag));
+            let progress = offsets.entry(partition.partition_index).or_default();
+            progress.offset = known(partition.start_offset);
+            progress.share_lag = known(partition.lag);
         }
     }
     Ok(all)
@@ -118,7 +124,12 @@ pub async fn commit(
     let results = topics.iter().map(|topic| {
         let title = format!("group {name} on topic {}", topic.name.as_str());
         let each = topic.partitions.iter();
-        let each = each.map(|it| (it.partition_index, check(&title, it.error_code, None)));
+        let each = each.map(|partition| {
+            (
+                partition.partition_index,
+                check(&title, partition.error_code, None),
+            )
+        });
         (topic.name.to_string(), each.collect())
     });
     Ok(results.collect())
@@ -139,13 +150,21 @@ pub async fn set_starts(client: &impl Client, name: &str, new: &ByTopic<Offset>)
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(string(name).into())
         .with_topics(topics.collect());
-    let it = client.send(To::Coordinator(name), &request).await?;
+    let response = client.send(To::Coordinator(name), &request).await?;
     let title = format!("group {name}");
-    check(&title, it.error_code, it.error_message.as_deref())?;
-    for topic in it.responses {
+    check(
+        &title,
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    for topic in response.responses {
         let title = format!("{title} on topic {}", topic.topic_name.as_str());
-        for it in topic.partitions {
-            check(&title, it.error_code, it.error_message.as_deref())?;
+        for partition in topic.partitions {
+            check(
+                &title,
+                partition.error_code,
+                partition.error_message.as_deref(),
+            )?;
         }
     }
     Ok(())

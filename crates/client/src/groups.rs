@@ -89,7 +89,7 @@ impl Group {
     pub fn partitions(&self) -> ByTopic<Vec<&Member>> {
         let mut all = ByTopic::<Vec<_>>::new();
         for (topic, offsets) in &self.progress {
-            let unread = offsets.keys().map(|it| (*it, Vec::new()));
+            let unread = offsets.keys().map(|index| (*index, Vec::new()));
             all.insert(topic.clone(), unread.collect());
         }
         for member in &self.members {
@@ -97,7 +97,7 @@ impl Group {
                 let readers = all.entry(topic.clone()).or_default();
                 indexes
                     .iter()
-                    .for_each(|it| readers.entry(*it).or_default().push(member));
+                    .for_each(|index| readers.entry(*index).or_default().push(member));
             }
         }
         all
@@ -140,7 +140,9 @@ impl Member {
             member,
             client,
             host,
-            assignment: topics.map(|it| (it.0, BTreeSet::from_iter(it.1))).collect(),
+            assignment: topics
+                .map(|topic| (topic.0, BTreeSet::from_iter(topic.1)))
+                .collect(),
         }
     }
 }
@@ -160,10 +162,13 @@ async fn consumer_group(client: &impl Client, to: To<'_>, name: &str) -> Result<
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
     check_group(name, group.error_code, group.error_message.as_deref())?;
-    let members = group.members.into_iter().map(|it| {
-        let topics = it.assignment.topic_partitions.into_iter();
-        let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
-        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
+    let members = group.members.into_iter().map(|member| {
+        let topics = member.assignment.topic_partitions.into_iter();
+        let topics = topics.map(|topic| (topic.topic_name.to_string(), topic.partitions));
+        Member::new(
+            [&member.member_id, &member.client_id, &member.client_host],
+            topics,
+        )
     });
     Ok(Group::new(GroupType::Consumer, &group.group_state, members))
 }
@@ -172,10 +177,13 @@ async fn share_group(client: &impl Client, to: To<'_>, name: &str) -> Result<Gro
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
     check_group(name, group.error_code, group.error_message.as_deref())?;
-    let members = group.members.into_iter().map(|it| {
-        let topics = it.assignment.topic_partitions.into_iter();
-        let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
-        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
+    let members = group.members.into_iter().map(|member| {
+        let topics = member.assignment.topic_partitions.into_iter();
+        let topics = topics.map(|topic| (topic.topic_name.to_string(), topic.partitions));
+        Member::new(
+            [&member.member_id, &member.client_id, &member.client_host],
+            topics,
+        )
     });
     Ok(Group::new(GroupType::Share, &group.group_state, members))
 }
@@ -184,11 +192,14 @@ async fn classic_group(client: &impl Client, to: To<'_>, name: &str) -> Result<G
     let request = DescribeGroupsRequest::default().with_groups(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
     check_group(name, group.error_code, None)?;
-    let members = group.members.iter().map(|it| {
-        let topics = assigned_partitions(&it.member_assignment)
+    let members = group.members.iter().map(|member| {
+        let topics = assigned_partitions(&member.member_assignment)
             .filter(|_| &*group.protocol_type == "consumer")
             .unwrap_or_default();
-        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
+        Member::new(
+            [&member.member_id, &member.client_id, &member.client_host],
+            topics,
+        )
     });
     Ok(Group::new(GroupType::Classic, &group.group_state, members))
 }

@@ -41,7 +41,7 @@ impl<T: Transport> Link<T> {
         let [requests, fetches, probes] = [(); 3].map(|()| transport.connection(address, clock));
         let greeting = T::call(&requests, 0, &ApiVersionsRequest::default(), MAX_SILENCE).await;
         Ok(Self {
-            versions: greeting.map_err(|it| failure(address, it))?.api_keys,
+            versions: greeting.map_err(|error| failure(address, error))?.api_keys,
             address: address.clone(),
             clock: clock.clone(),
             requests,
@@ -62,7 +62,7 @@ impl<T: Transport> Link<T> {
             response = self.send(version, request, timeout) => response,
             () = self.silence() => Err(CallError::MaybeDone("the broker has stopped responding".to_owned())),
         };
-        response.map_err(|it| failure(&self.address, it))
+        response.map_err(|error| failure(&self.address, error))
     }
 
     async fn send<R: Message>(

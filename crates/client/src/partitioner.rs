@@ -7,7 +7,7 @@ pub fn of_key(key: &[u8], partitions: usize) -> usize {
 
 /// MurmurHash2 with Kafka's seed.
 fn murmur2(key: &[u8]) -> u32 {
-    let mix = |it: u32| it.wrapping_mul(0x5bd1_e995);
+    let mix = |word: u32| word.wrapping_mul(0x5bd1_e995);
     let (words, tail) = key.as_chunks::<4>();
     let mut hash = words
         .iter()

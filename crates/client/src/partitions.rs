@@ -31,7 +31,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// An offset for each partition.
 pub type Offsets = BTreeMap<i32, Offset>;
 /// A topic's name, a partition's index, and its leader.
-pub type Place<'a> = (&'a str, i32, Route);
+pub type PartitionRoute<'a> = (&'a str, i32, Route);
 
 /// A partition's leader. Both fields are -1 if they are unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,12 +133,12 @@ impl<'a, C: Client> Lookup<'a, C> {
         let mut places = Vec::new();
         let mut results = Vec::new();
         for (broker, mut indexes) in self.by_leader().await? {
-            indexes.retain(|it| !found.contains_key(it));
+            indexes.retain(|index| !found.contains_key(index));
             let route = Route { broker, epoch: -1 };
-            places.extend(indexes.into_iter().map(|it| (self.topic, it, route)));
+            places.extend(indexes.into_iter().map(|index| (self.topic, index, route)));
         }
         let accept = |at: usize, offset: Result<Offset>| {
-            results.push(offset.map(|it| found.extend([(places[at].1, it)])));
+            results.push(offset.map(|offset| found.extend([(places[at].1, offset)])));
         };
         list_offsets(self.client, &places, timestamp, self.is_committed, accept).await;
         worst(results)
@@ -148,7 +148,7 @@ impl<'a, C: Client> Lookup<'a, C> {
 /// Asks each leader once. `accept` gets each place's position and its result, as soon as that arrives.
 pub async fn list_offsets(
     client: &impl Client,
-    places: &[Place<'_>],
+    places: &[PartitionRoute<'_>],
     timestamp: i64,
     is_committed: bool,
     mut accept: impl FnMut(usize, Result<Offset>),
@@ -183,16 +183,20 @@ pub async fn list_offsets(
     }
     while let Some((asked, response)) = calls.next().await {
         let mut found = BTreeMap::new();
-        for topic in response.iter().flat_map(|it| &it.topics) {
+        for topic in response.iter().flat_map(|response| &response.topics) {
             let each = topic.partitions.iter();
-            found.extend(each.map(|it| ((topic.name.as_str(), it.partition_index), it)));
+            found.extend(
+                each.map(|partition| ((topic.name.as_str(), partition.partition_index), partition)),
+            );
         }
         for (topic, index, _, at) in asked {
             let title = format!("partition {topic}-{index}");
             let offset = match (&response, found.get(&(topic, index))) {
                 (Err(Error::NoLeader(_)), _) => Err(Error::NoLeader(title)),
                 (Err(error), _) => Err(error.clone()),
-                (_, Some(it)) => check(&title, it.error_code, None).map(|()| it.offset),
+                (_, Some(partition)) => {
+                    check(&title, partition.error_code, None).map(|()| partition.offset)
+                }
                 (_, None) => Err(incomplete()),
             };
             accept(at, offset);
@@ -223,7 +227,7 @@ pub async fn fetch(
     limits: FetchLimits,
     is_committed: bool,
 ) -> Result<FetchResponse> {
-    let has_ids = wanted.iter().all(|it| !it.1.is_zero());
+    let has_ids = wanted.iter().all(|partition| !partition.1.is_zero());
     let request = fetch_request(FetchRequest::default(), wanted, limits)
         .with_isolation_level(is_committed.into());
     let mode = if has_ids {
@@ -248,31 +252,32 @@ pub async fn fetch_changes<S: BuildHasher>(
     limits: FetchLimits,
 ) -> Result<Option<FetchResponse>> {
     let is_full = session.begin_request();
-    let has_ids = positions.keys().all(|it| !it.1.is_zero());
+    let has_ids = positions.keys().all(|key| !key.1.is_zero());
     let gone = session
         .positions()
         .keys()
-        .filter(|it| !positions.contains_key(*it));
+        .filter(|key| !positions.contains_key(*key));
     for key in Vec::from_iter(gone.cloned()) {
         session.set(key, None);
     }
     positions
         .into_iter()
-        .for_each(|(key, it)| session.set(key, Some(it)));
+        .for_each(|(key, position)| session.set(key, Some(position)));
     let (request, mut changes) = session.take_changes();
     changes.sort_unstable();
-    let forgotten = changes
-        .iter()
-        .filter(|it| it.1.is_none())
-        .map(|((name, id, index), _)| {
-            ForgottenTopic::default()
-                .with_topic(string(name).into())
-                .with_topic_id(id.0)
-                .with_partitions(vec![*index])
-        });
+    let forgotten =
+        changes
+            .iter()
+            .filter(|change| change.1.is_none())
+            .map(|((name, id, index), _)| {
+                ForgottenTopic::default()
+                    .with_topic(string(name).into())
+                    .with_topic_id(id.0)
+                    .with_partitions(vec![*index])
+            });
     let request = request.with_forgotten_topics_data(forgotten.collect());
-    let wanted = changes.iter().filter_map(|((name, id, index), it)| {
-        it.map(|(epoch, offset)| (name.as_str(), *id, *index, epoch, offset))
+    let wanted = changes.iter().filter_map(|((name, id, index), position)| {
+        position.map(|(epoch, offset)| (name.as_str(), *id, *index, epoch, offset))
     });
     let request = fetch_request(request, wanted.collect(), limits);
     let mode = if has_ids {

@@ -23,18 +23,25 @@ pub struct Entity(pub BTreeMap<String, Option<String>>);
 
 /// Returns each entity's values by their key.
 pub async fn describe(client: &impl Client) -> Result<BTreeMap<Entity, BTreeMap<String, f64>>> {
-    let it = client
+    let response = client
         .send(To::Controller, &DescribeClientQuotasRequest::default())
         .await?;
-    check("the quotas", it.error_code, it.error_message.as_deref())?;
-    let all = it.entries.iter().flatten().map(|entry| {
-        let parts = entry.entity.iter().map(|it| {
+    check(
+        "the quotas",
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let all = response.entries.iter().flatten().map(|entry| {
+        let parts = entry.entity.iter().map(|part| {
             (
-                it.entity_type.to_string(),
-                it.entity_name.as_deref().map(str::to_owned),
+                part.entity_type.to_string(),
+                part.entity_name.as_deref().map(str::to_owned),
             )
         });
-        let values = entry.values.iter().map(|it| (it.key.to_string(), it.value));
+        let values = entry
+            .values
+            .iter()
+            .map(|quota| (quota.key.to_string(), quota.value));
         (Entity(parts.collect()), values.collect())
     });
     Ok(all.collect())
@@ -64,11 +71,11 @@ pub async fn alter(
     let request = AlterClientQuotasRequest::default()
         .with_entries(vec![entry])
         .with_validate_only(is_dry_run);
-    let it = only(client.send(To::Controller, &request).await?.entries)?;
+    let result = only(client.send(To::Controller, &request).await?.entries)?;
     check(
         &entity.to_string(),
-        it.error_code,
-        it.error_message.as_deref(),
+        result.error_code,
+        result.error_message.as_deref(),
     )
 }
 
@@ -79,7 +86,7 @@ pub fn parse_value(key: &str, text: &str) -> std::result::Result<f64, &'static s
         false => text.parse().ok(),
     };
     value
-        .filter(|it| it.is_finite() && *it > 0.0)
+        .filter(|value| value.is_finite() && *value > 0.0)
         .ok_or("must be a number above 0")
 }
 

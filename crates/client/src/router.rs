@@ -134,7 +134,7 @@ impl<T: Transport> Router<T> {
             Err(_) => self.metadata_of(&self.find(To::Any).await?, request).await,
             response => response,
         };
-        response.inspect(|it| self.follow(it))
+        response.inspect(|metadata| self.follow(metadata))
     }
 
     /// Reads a topic that must exist. Its partitions are sorted, and there is at least one.
@@ -148,7 +148,7 @@ impl<T: Transport> Router<T> {
         }
         topic
             .partitions
-            .sort_unstable_by_key(|it| it.partition_index);
+            .sort_unstable_by_key(|partition| partition.partition_index);
         Ok(topic)
     }
 
@@ -171,9 +171,13 @@ impl<T: Transport> Router<T> {
                 }
                 To::Coordinator(group) => {
                     let request = FindCoordinatorRequest::default().with_key(string(group));
-                    let it = self.send(To::Any, &request).await?;
-                    check_group(group, it.error_code, it.error_message.as_deref())?;
-                    self.link(&address(&it.host, it.port)).await
+                    let response = self.send(To::Any, &request).await?;
+                    check_group(
+                        group,
+                        response.error_code,
+                        response.error_message.as_deref(),
+                    )?;
+                    self.link(&address(&response.host, response.port)).await
                 }
             }
         })
@@ -210,12 +214,17 @@ impl<T: Transport> Router<T> {
 
     /// Returns the link to an address, and opens one if there is none.
     async fn link(&self, address: &HostPort) -> Result<Arc<Link<T>>> {
-        if let Some(link) = self.links.lock().iter().find(|it| it.address == *address) {
+        if let Some(link) = self
+            .links
+            .lock()
+            .iter()
+            .find(|link| link.address == *address)
+        {
             return Ok(Arc::clone(link));
         }
         let opened = Link::open(&self.transport, address, &self.clock).await;
         // The caller's request has not been sent.
-        let link = Arc::new(opened.map_err(|it| Error::Unavailable(it.to_string()))?);
+        let link = Arc::new(opened.map_err(|error| Error::Unavailable(error.to_string()))?);
         // A listener with SASL responds to ApiVersions without a login, so try a second request.
         let metadata = match self.metadata_of(&link, &metadata_request(Some(&[]))).await {
             Err(Error::MaybeDone(why)) => Err(Error::Unavailable(format!(
@@ -228,7 +237,7 @@ impl<T: Transport> Router<T> {
             self.follow(&metadata);
         }
         let mut links = self.links.lock();
-        links.retain(|it| it.address != *address);
+        links.retain(|known| known.address != *address);
         links.push(Arc::clone(&link));
         Ok(link)
     }
@@ -269,15 +278,15 @@ impl<T: Transport> Router<T> {
 
     fn follow(&self, metadata: &MetadataResponse) {
         let brokers = metadata.brokers.iter();
-        let brokers = brokers.map(|it| (it.node_id.0, address(&it.host, it.port)));
+        let brokers = brokers.map(|broker| (broker.node_id.0, address(&broker.host, broker.port)));
         let mut routes = self.routes.lock();
         let mut links = self.links.lock();
         routes.set_brokers(brokers.collect());
-        links.retain(|it| routes.candidates.contains(&it.address));
+        links.retain(|link| routes.candidates.contains(&link.address));
     }
 
     fn discard(&self, link: &Arc<Link<T>>) {
-        self.links.lock().retain(|it| !Arc::ptr_eq(it, link));
+        self.links.lock().retain(|known| !Arc::ptr_eq(known, link));
         self.routes.lock().avoid(&link.address);
     }
 }
@@ -303,7 +312,10 @@ impl<T: Transport> Client for Router<T> {
             return Ok(known);
         }
         let partitions = Box::pin(self.topic(topic)).await?.partitions;
-        let leaders = partitions.iter().map(|it| it.leader_id.0).collect();
+        let leaders = partitions
+            .iter()
+            .map(|partition| partition.leader_id.0)
+            .collect();
         let now = self.clock.instant();
         let mut routes = self.routes.lock();
         routes.set_leaders(topic, Arc::clone(&leaders), now);

@@ -36,11 +36,11 @@ impl Routes {
         if brokers.is_empty() {
             return;
         }
-        self.candidates.retain(|it| {
+        self.candidates.retain(|candidate| {
             self.bootstrap
                 .iter()
                 .chain(brokers.values())
-                .any(|known| known == it)
+                .any(|known| known == candidate)
         });
         for address in brokers.values() {
             if !self.candidates.contains(address) {
@@ -52,13 +52,17 @@ impl Routes {
 
     /// Makes an address the first candidate. Those before it have been slower, and become the last.
     pub(crate) fn prefer(&mut self, address: &HostPort) {
-        let at = self.candidates.iter().position(|it| it == address);
+        let at = self
+            .candidates
+            .iter()
+            .position(|candidate| candidate == address);
         self.candidates.rotate_left(at.unwrap_or(0));
     }
 
     /// Makes an address the last candidate.
     pub(crate) fn avoid(&mut self, address: &HostPort) {
-        self.candidates.sort_by_key(|it| it == address);
+        self.candidates
+            .sort_by_key(|candidate| candidate == address);
     }
 
     /// Forgets the leaders, and the broker that named them, whose metadata may be stale.
@@ -94,7 +98,11 @@ mod tests {
     }
 
     fn ports(routes: &Routes) -> Vec<u16> {
-        routes.candidates.iter().map(|it| it.port).collect()
+        routes
+            .candidates
+            .iter()
+            .map(|candidate| candidate.port)
+            .collect()
     }
 
     #[test]

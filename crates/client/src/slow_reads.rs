@@ -11,7 +11,7 @@ use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::client::Client;
 use crate::error::{Error, Result, check, incomplete};
-use crate::partitions::{EARLIEST_LOCAL, FetchLimits, Place, fetch, list_offsets};
+use crate::partitions::{EARLIEST_LOCAL, FetchLimits, PartitionRoute, fetch, list_offsets};
 
 /// How long a fetch waits at first.
 pub const FIRST_WAIT_MS: i32 = 250;
@@ -27,7 +27,9 @@ pub fn longer_wait(wait_ms: i32) -> i32 {
 
 /// Returns `true` if the response has at least the start of a batch.
 pub fn has_records(data: &PartitionData) -> bool {
-    data.records.as_ref().is_some_and(|it| !it.is_empty())
+    data.records
+        .as_ref()
+        .is_some_and(|records| !records.is_empty())
 }
 
 /// Reads one partition of a cluster.
@@ -36,7 +38,7 @@ pub struct PartitionReader<'a, C> {
     /// The cluster.
     pub client: &'a C,
     /// The partition.
-    pub place: Place<'a>,
+    pub place: PartitionRoute<'a>,
     /// Whether it ends at its first open transaction.
     pub is_committed: bool,
 }
@@ -60,7 +62,7 @@ impl<C: Client> PartitionReader<'_, C> {
         let data = response
             .responses
             .into_iter()
-            .flat_map(|it| it.partitions)
+            .flat_map(|topic| topic.partitions)
             .next();
         if response.throttle_time_ms > 0 && !data.as_ref().is_some_and(has_records) {
             return Err(Error::Throttled(strandline_types::millis_or_zero(
@@ -91,7 +93,7 @@ impl<C: Client> PartitionReader<'_, C> {
             {
                 Ok(None)
             }
-            found => Ok(Some(found?).filter(|it| *it >= 0)),
+            found => Ok(Some(found?).filter(|offset| *offset >= 0)),
         }
     }
 
@@ -106,7 +108,11 @@ impl<C: Client> PartitionReader<'_, C> {
         let first = self.offset_for(0).await?;
         let later = self.offset_for(newest_ms.max(0).saturating_add(1)).await?;
         let found = [first, later, self.offset_for(NEWEST).await?];
-        if let Some(offset) = found.into_iter().flatten().find(|it| offsets.contains(it)) {
+        if let Some(offset) = found
+            .into_iter()
+            .flatten()
+            .find(|offset| offsets.contains(offset))
+        {
             return Ok(Some(format!("it has a record at offset {offset}")));
         }
         if self.offset_for(EARLIEST_LOCAL).await? > Some(offsets.start) {

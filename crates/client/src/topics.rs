@@ -37,8 +37,8 @@ pub async fn create(
         .with_topics(vec![topic])
         .with_timeout_ms(TIMEOUT_MS)
         .with_validate_only(is_dry_run);
-    let it = only(client.send(To::Controller, &request).await?.topics)?;
-    check(name, it.error_code, it.error_message.as_deref())
+    let result = only(client.send(To::Controller, &request).await?.topics)?;
+    check(name, result.error_code, result.error_message.as_deref())
 }
 
 /// Adds partitions, up to this total.
@@ -51,8 +51,8 @@ pub async fn grow(client: &impl Client, name: &str, total: i32, is_dry_run: bool
         .with_topics(vec![topic])
         .with_timeout_ms(TIMEOUT_MS)
         .with_validate_only(is_dry_run);
-    let it = only(client.send(To::Controller, &request).await?.results)?;
-    check(name, it.error_code, it.error_message.as_deref())
+    let result = only(client.send(To::Controller, &request).await?.results)?;
+    check(name, result.error_code, result.error_message.as_deref())
 }
 
 /// Deletes a topic. Unless the id is zero, a repeated or late request spares a newer topic with the name.
@@ -67,8 +67,8 @@ pub async fn delete(client: &impl Client, name: &str, id: TopicId) -> Result<()>
         mode = RequestMode::ById;
     }
     let response = client.call(To::Controller, &request, mode).await?;
-    let it = only(response.responses)?;
-    check(name, it.error_code, it.error_message.as_deref())
+    let result = only(response.responses)?;
+    check(name, result.error_code, result.error_message.as_deref())
 }
 
 fn check(name: &str, code: i16, message: Option<&str>) -> Result<()> {

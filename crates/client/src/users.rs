@@ -24,13 +24,19 @@ pub type Hashing = (ScramMechanism, i32);
 /// Returns the credentials of each user.
 pub async fn describe(client: &impl Client) -> Result<BTreeMap<String, Vec<Hashing>>> {
     let request = DescribeUserScramCredentialsRequest::default().with_users(None);
-    let it = client.send(To::Controller, &request).await?;
-    check("the users", it.error_code, it.error_message.as_deref())?;
-    let all = it.results.iter().map(|user| {
-        let each = user
-            .credential_infos
-            .iter()
-            .filter_map(|it| Some((ScramMechanism::from_id(it.mechanism)?, it.iterations)));
+    let response = client.send(To::Controller, &request).await?;
+    check(
+        "the users",
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let all = response.results.iter().map(|user| {
+        let each = user.credential_infos.iter().filter_map(|credential| {
+            Some((
+                ScramMechanism::from_id(credential.mechanism)?,
+                credential.iterations,
+            ))
+        });
         (user.user.to_string(), each.collect())
     });
     Ok(all.collect())
@@ -40,9 +46,9 @@ pub async fn describe(client: &impl Client) -> Result<BTreeMap<String, Vec<Hashi
 /// existing ones, so that none keeps the old password.
 pub fn to_set(existing: &[Hashing], named: Option<ScramMechanism>) -> Vec<Hashing> {
     let mut all = existing.to_vec();
-    all.retain(|it| named.is_none_or(|named| named == it.0));
+    all.retain(|hashing| named.is_none_or(|named| named == hashing.0));
     let required = named.unwrap_or(DEFAULT_MECHANISM);
-    if all.iter().all(|it| it.0 != required) {
+    if all.iter().all(|hashing| hashing.0 != required) {
         all.push((required, DEFAULT_ITERATIONS));
     }
     all
@@ -75,11 +81,11 @@ pub fn deletion(user: &str, mechanism: ScramMechanism) -> AlterUserScramCredenti
 
 /// Sends an [`upsertion`] or a [`deletion`] once.
 pub async fn alter(client: &impl Client, request: &AlterUserScramCredentialsRequest) -> Result<()> {
-    let it = only(client.send(To::Controller, request).await?.results)?;
+    let result = only(client.send(To::Controller, request).await?.results)?;
     check(
-        &format!("user {}", it.user),
-        it.error_code,
-        it.error_message.as_deref(),
+        &format!("user {}", result.user),
+        result.error_code,
+        result.error_message.as_deref(),
     )
 }
 

@@ -45,7 +45,7 @@ pub(crate) fn choose(
     offered: &[ApiVersion],
 ) -> Result<i16> {
     let (api, range) = usable(key, mode)?;
-    let offer = offered.iter().find(|it| it.api_key == key);
+    let offer = offered.iter().find(|offer| offer.api_key == key);
     let shared = offer.zip(oldest(api.api)).and_then(|(offer, oldest)| {
         let newest = offer.max_version.min(*range.end());
         (newest >= offer.min_version.max(oldest).max(*range.start())).then_some(newest)

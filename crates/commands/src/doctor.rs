@@ -35,17 +35,22 @@ pub(crate) fn run(settings: &ServerArgs, is_json: bool) -> ExitCode {
             "Correct the setting, unless the node joins a cluster that 0.3.3 or older created";
         report(Finding::problem("settings", objection, fix));
     }
-    let loaded = choice.map(|it| it.loaded().clone());
+    let loaded = choice.map(|choice| choice.loaded().clone());
     node::check(&loaded).into_iter().for_each(report);
-    let config = loaded.as_ref().ok().map(|it| &it.config);
-    let tiered = config.filter(|it| it.settings.remote_log_storage_system_enable);
+    let config = loaded.as_ref().ok().map(|loaded| &loaded.config);
+    let tiered = config.filter(|config| config.settings.remote_log_storage_system_enable);
     let examined = tiered.map_or(Ok(()), |config| check_bucket(config, &report));
     let findings = findings.into_inner();
-    let count = |status| findings.iter().filter(|it| it.status == status).count();
+    let count = |status| {
+        findings
+            .iter()
+            .filter(|finding| finding.status == status)
+            .count()
+    };
     let problems = count(Status::Problem);
     let warnings = count(Status::Warning);
     let text = if is_json {
-        let url = tiered.map(|it| &it.store_url);
+        let url = tiered.map(|config| &config.store_url);
         printable::json(format!(
             "{:#}",
             serde_json::json!({"url": url, "problems": problems, "warnings": warnings, "findings": findings})
@@ -68,8 +73,8 @@ fn check_bucket(config: &BrokerConfig, report: &(dyn Fn(Finding) + Sync)) -> std
     let directory = config.store_url.strip_prefix("file://").map(Path::new);
     let missing: Vec<_> = directory
         .iter()
-        .flat_map(|it| it.ancestors())
-        .take_while(|it| matches!(it.try_exists(), Ok(false)))
+        .flat_map(|directory| directory.ancestors())
+        .take_while(|ancestor| matches!(ancestor.try_exists(), Ok(false)))
         .collect();
     let options = bucket_options(config, &Clock::system());
     tokio::runtime::Runtime::new()?

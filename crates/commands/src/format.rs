@@ -12,7 +12,7 @@ pub(crate) fn parse_credential(argument: &str) -> Option<UserScramCredentialReco
     let (name, list) = argument.split_once('=')?;
     let mechanism = ScramMechanism::ALL
         .into_iter()
-        .find(|it| it.name() == name)?;
+        .find(|mechanism| mechanism.name() == name)?;
     let mut user = None;
     let mut password = None;
     let mut iterations = *ScramCredential::ITERATIONS.start();

@@ -75,7 +75,7 @@ pub(crate) fn count(number: u64, noun: &str) -> String {
 /// Formats a time in ms since the Unix epoch. 0 means that it is unknown.
 pub(crate) fn time(ms: i64) -> String {
     let time = DateTime::from_timestamp_millis(ms).filter(|_| ms > 0);
-    time.map_or("unknown".to_owned(), |it| {
-        it.to_rfc3339_opts(SecondsFormat::Millis, true)
+    time.map_or("unknown".to_owned(), |time| {
+        time.to_rfc3339_opts(SecondsFormat::Millis, true)
     })
 }

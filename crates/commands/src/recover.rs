@@ -69,7 +69,7 @@ async fn is_alive(config: &BrokerConfig) -> Result<bool, String> {
         bucket_options(config, &clock),
         &mut Registry::default(),
     );
-    let catalogue = Catalogue::new(bucket.map_err(|it| it.to_string())?, &id);
+    let catalogue = Catalogue::new(bucket.map_err(|error| error.to_string())?, &id);
     let take = async {
         if catalogue.heartbeat().await?.is_none() {
             return Ok(None);
@@ -82,10 +82,10 @@ async fn is_alive(config: &BrokerConfig) -> Result<bool, String> {
         .timeout(STORE_TIMEOUT, take)
         .await
         .map_err(|_| "the store does not respond")?;
-    let Some(liveness_check) = taken.map_err(|it| it.to_string())? else {
+    let Some(liveness_check) = taken.map_err(|error| error.to_string())? else {
         return Ok(false);
     };
     Ok(!liveness::has_stopped(&liveness_check)
         .await
-        .map_err(|it| it.to_string())?)
+        .map_err(|error| error.to_string())?)
 }

@@ -111,7 +111,7 @@ pub(crate) fn read_properties(path: &std::path::Path) -> std::io::Result<String>
 
 /// Keeps the byte order mark of UTF-8, because older clusters ignore the setting after it.
 fn decode_with_mark(bytes: &[u8]) -> std::io::Result<String> {
-    let has_mark = str::from_utf8(bytes).is_ok_and(|it| it.starts_with('\u{feff}'));
+    let has_mark = str::from_utf8(bytes).is_ok_and(|text| text.starts_with('\u{feff}'));
     let text = strandline_env::text::read_or_latin1(bytes)?;
     Ok(if has_mark {
         format!("\u{feff}{text}")
@@ -162,7 +162,7 @@ mod tests {
         assert!(
             errors
                 .iter()
-                .any(|it| it.starts_with("the bucket URL 'nope'")),
+                .any(|error| error.starts_with("the bucket URL 'nope'")),
             "{errors:?}"
         );
     }

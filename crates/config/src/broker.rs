@@ -187,11 +187,12 @@ impl BrokerConfig {
     }
 
     fn ipv6_warning(&self) -> Option<ConfigWarning> {
-        let clients = self.listeners.iter().map(|it| &it.address);
+        let clients = self.listeners.iter().map(|listener| &listener.address);
         let mut all = clients
             .chain(&self.controller_listener)
             .chain(&self.http_listener);
-        let address = all.find(|it| it.host.is_empty() && self.semantics == Semantics::Legacy)?;
+        let address =
+            all.find(|listener| listener.host.is_empty() && self.semantics == Semantics::Legacy)?;
         Some(ConfigWarning::Legacy(format!(
             "IPv6 is ignored on '{address}'. Use the host [::] to accept it, or else 0.0.0.0"
         )))
@@ -346,7 +347,11 @@ impl BrokerConfig {
     pub fn cordoned_dirs(&self) -> impl Iterator<Item = &Path> {
         let names = &self.settings.cordoned_log_dirs;
         let dirs = self.log_dirs.iter().map(PathBuf::as_path);
-        dirs.filter(|dir| names.iter().any(|it| it == "*" || Path::new(it) == *dir))
+        dirs.filter(|dir| {
+            names
+                .iter()
+                .any(|name| name == "*" || Path::new(name) == *dir)
+        })
     }
 
     /// Returns the dynamic settings in effect.

@@ -56,7 +56,7 @@ impl ClientConfig {
         let file = ClientFile::parse(text).unwrap_or_default();
         let skips_host_name = file
             .get(IDENTIFICATION)
-            .is_some_and(|it| it.eq_ignore_ascii_case("none"));
+            .is_some_and(|algorithm| algorithm.eq_ignore_ascii_case("none"));
         if let Some((_, text)) = &mut sources.file {
             *text = java_syntax(text);
         }
@@ -84,7 +84,7 @@ impl ClientConfig {
         if skips_host_name {
             ssl.endpoint_identification_algorithm.clear();
         }
-        if protocol.is_some_and(|it| it.has_tls()) {
+        if protocol.is_some_and(|protocol| protocol.has_tls()) {
             errors
                 .0
                 .extend(add_librdkafka_stores(&mut ssl, &file, &sources).err());
@@ -114,7 +114,7 @@ fn jaas_of(file: &ClientFile) -> Option<Secret> {
     let password = quoted("sasl.password")?;
     let module = match file
         .get("sasl.mechanism")
-        .is_some_and(|it| it.eq_ignore_ascii_case("PLAIN"))
+        .is_some_and(|mechanism| mechanism.eq_ignore_ascii_case("PLAIN"))
     {
         true => "plain.Plain",
         false => "scram.Scram",
@@ -131,17 +131,17 @@ fn add_librdkafka_stores(
     let pem = |part: &str| {
         let name = format!("ssl.{part}.location");
         // With `probe`, librdkafka uses the system's authorities.
-        let path = file.get(&name).filter(|it| !["", "probe"].contains(it));
+        let path = file.get(&name).filter(|path| !["", "probe"].contains(path));
         let Some((path, read)) = path.zip(sources.read_file) else {
             return Ok(file
                 .get(&format!("ssl.{part}.pem"))
-                .map(|it| Secret::from(it.to_owned())));
+                .map(|pem| Secret::from(pem.to_owned())));
         };
-        read(path).map(|it| Some(it.into())).map_err(|error| {
+        read(path).map(|text| Some(text.into())).map_err(|error| {
             let (source, text) = sources.file.clone().unwrap_or_default();
             let line = text
                 .lines()
-                .take_while(|it| !it.trim_start().starts_with(&name))
+                .take_while(|line| !line.trim_start().starts_with(&name))
                 .count()
                 + 1;
             ConfigError::Unresolved {
@@ -158,7 +158,8 @@ fn add_librdkafka_stores(
         && ssl.keystore_key.is_none()
         && ssl.keystore_certificate_chain.is_none()
     {
-        (ssl.keystore_key, ssl.keystore_certificate_chain) = (pem("key")?, pem("certificate")?);
+        ssl.keystore_key = pem("key")?;
+        ssl.keystore_certificate_chain = pem("certificate")?;
     }
     Ok(())
 }

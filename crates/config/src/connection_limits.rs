@@ -68,9 +68,13 @@ impl BrokerConfig {
         // A dedicated controller decides for brokers whose listeners it does not know.
         let are_all_closed = match self.listeners.is_empty() {
             true => settings.max_connections == 0,
-            false => self.listeners.iter().all(|it| is_closed(&it.name)),
+            false => self
+                .listeners
+                .iter()
+                .all(|listener| is_closed(&listener.name)),
         };
-        are_all_closed || settings.max_connections_per_ip == 0 && overrides.all(|it| it.1 == 0)
+        are_all_closed
+            || settings.max_connections_per_ip == 0 && overrides.all(|limit| limit.1 == 0)
     }
 
     /// Returns `true` if this listener is reserved for brokers, because clients have another one.

@@ -200,7 +200,9 @@ fn describe_resource(
     broker: &BrokerConfig,
     keys: Option<&[String]>,
 ) -> Vec<ConfigEntry> {
-    let requested = settings.iter().filter(|it| is_requested(keys, it.name));
+    let requested = settings
+        .iter()
+        .filter(|setting| is_requested(keys, setting.name));
     sorted(requested.map(|setting| {
         let synonyms = resource_layers(setting, overrides, source, broker);
         let value = synonyms.first().and_then(|first| first.value.clone());
@@ -220,7 +222,11 @@ fn resource_layers(
         value: display_value(setting, Some(text.clone())),
         source,
     });
-    let inherited: Vec<_> = setting.synonyms.iter().map(|it| it.name).collect();
+    let inherited: Vec<_> = setting
+        .synonyms
+        .iter()
+        .map(|synonym| synonym.name)
+        .collect();
     let inherited = broker_layers(&inherited, broker);
     own.into_iter().chain(inherited).collect()
 }

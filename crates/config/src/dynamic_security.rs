@@ -31,19 +31,21 @@ pub(crate) fn check_is_used(name: &str, next: &BrokerConfig) -> Option<ConfigErr
         let mut listeners = next.tls_listeners().chain(http);
         let reason = "no TLS listener would use it: use the listener's prefix, and add a new \
                       listener in the same request";
-        let is_used = listeners.any(|it| is_marked(marked.ssl_lookup(it)(setting)));
+        let is_used = listeners.any(|listener| is_marked(marked.ssl_lookup(listener)(setting)));
         return (!is_used).then(|| refuse(name, reason));
     }
-    let listeners = next.listeners.iter().map(|it| it.name.as_str());
-    let is_used = listeners.filter(|it| next.has_sasl(it)).any(|listener| {
-        readers(next, listener, name, setting)
-            .iter()
-            .any(|mechanism| {
-                let lookup =
-                    SaslSettings::lookup(&marked.layers, listener, mechanism.as_deref(), false);
-                is_marked(lookup(setting))
-            })
-    });
+    let listeners = next.listeners.iter().map(|listener| listener.name.as_str());
+    let is_used = listeners
+        .filter(|listener| next.has_sasl(listener))
+        .any(|listener| {
+            readers(next, listener, name, setting)
+                .iter()
+                .any(|mechanism| {
+                    let lookup =
+                        SaslSettings::lookup(&marked.layers, listener, mechanism.as_deref(), false);
+                    is_marked(lookup(setting))
+                })
+        });
     let reason = "no SASL listener for clients would use it: use the prefix of the current value, \
                   and add a new listener or mechanism in the same request";
     (!is_used).then(|| refuse(name, reason))

@@ -47,7 +47,7 @@ fn overridable() -> impl Iterator<Item = &'static Setting> {
         .filter(|setting| PER_LISTENER.contains(&setting.name));
     let threads = NO_EFFECT
         .iter()
-        .filter(|it| it.name == "num.network.threads");
+        .filter(|setting| setting.name == "num.network.threads");
     SSL_SETTINGS
         .iter()
         .chain(SASL_SETTINGS)

@@ -196,7 +196,7 @@ fn unsupported(page: &mut String) {
     );
     page.push_str("runtime, and does not start with `delegation.token.secret.key`:\n\n");
     let mut names = KNOWN_TO_KAFKA.to_vec();
-    names.retain(|name| !REFUSED.iter().any(|it| it.0 == *name));
+    names.retain(|name| !REFUSED.iter().any(|row| row.0 == *name));
     let prefixes = KNOWN_PREFIXES.iter().map(|prefix| format!("`{prefix}…`"));
     let all: Vec<_> = names
         .iter()

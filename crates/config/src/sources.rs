@@ -140,8 +140,8 @@ impl Merged {
                         }));
                         continue;
                     }
-                    follows_secret =
-                        setting_of(&property.name).is_some_and(|it| it.config_type.is_sensitive());
+                    follows_secret = setting_of(&property.name)
+                        .is_some_and(|setting| setting.config_type.is_sensitive());
                     self.set(&property.name, property.value, origin(property.line));
                 }
             }
@@ -281,7 +281,9 @@ impl Merged {
 
     /// Adds a value to the layers, or records a warning or an error.
     fn add(&mut self, name: &str, given: Given) {
-        if setting_of(name).is_some_and(|it| NO_EFFECT.iter().any(|other| other.name == it.name)) {
+        if setting_of(name)
+            .is_some_and(|setting| NO_EFFECT.iter().any(|other| other.name == setting.name))
+        {
             let name = name.to_owned();
             let origin = given.origin.clone();
             self.warnings.push(ConfigWarning::NoEffect { name, origin });

@@ -117,7 +117,7 @@ settings! {
     "URL of a Confluent-compatible schema registry, for tables and the console. Commas separate its servers. See `docs/operations/schemas.md`."
     schema_registry_url: Option<String> = optional("strandline.schema.registry.url", Text).check("`http://` or `https://` URLs; a list takes no login or query", is_registry_url).keeps_data();
     "Login for the schema registry, as `USER:PASSWORD`."
-    schema_registry_user_info: Option<Secret> = optional("strandline.schema.registry.user.info", Password).check("PASSWORD, as `USER:PASSWORD`", |it| it.contains(':')).keeps_data();
+    schema_registry_user_info: Option<Secret> = optional("strandline.schema.registry.user.info", Password).check("PASSWORD, as `USER:PASSWORD`", |text| text.contains(':')).keeps_data();
     "Bearer token for the schema registry. The login takes precedence."
     schema_registry_token: Option<Secret> = optional("strandline.schema.registry.token", Password).check("PASSWORD, printable ASCII without spaces", is_token).keeps_data();
     "Base URL of the Iceberg REST catalogue, without `/v1`. See `docs/operations/iceberg.md`."
@@ -204,7 +204,7 @@ fn is_token(text: &str) -> bool {
 
 /// Only a single URL has its secrets hidden.
 fn is_registry_url(text: &str) -> bool {
-    text.split(',').all(|it| is_http_url(it.trim()))
+    text.split(',').all(|url| is_http_url(url.trim()))
         && !(text.contains(',') && text.contains(['@', '?']))
 }
 

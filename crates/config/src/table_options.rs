@@ -65,5 +65,5 @@ pub(crate) fn is_table_name(name: &str) -> bool {
     name.len() <= 255
         && name
             .bytes()
-            .all(|it| it.is_ascii_alphanumeric() || b"_-".contains(&it))
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
 }

@@ -98,23 +98,28 @@ impl Console {
         self.reporter
             .answer(question)
             .await
-            .map_err(|it| Refusal::Unavailable(it.message))
+            .map_err(|error| Refusal::Unavailable(error.message))
     }
 
     /// Listeners can change at any time, so each request asks again.
     pub(crate) fn policy(&self) -> Result<Policy, String> {
         let image = self.node.metadata.image();
-        let registered = || image.cluster().brokers().flat_map(|it| &it.listeners);
+        let registered = || {
+            image
+                .cluster()
+                .brokers()
+                .flat_map(|broker| &broker.listeners)
+        };
         let cluster = Cluster {
             is_new: image.features().level(CONSOLE_VERSION) >= 1,
-            is_on_loopback: registered().all(|it| is_loopback(&it.host))
+            is_on_loopback: registered().all(|listener| is_loopback(&listener.host))
                 && self
                     .node
                     .backend
                     .bound()
                     .iter()
-                    .all(|it| it.ip().to_canonical().is_loopback()),
-            has_sasl: registered().any(|it| it.security_protocol.has_sasl()),
+                    .all(|address| address.ip().to_canonical().is_loopback()),
+            has_sasl: registered().any(|listener| listener.security_protocol.has_sasl()),
         };
         policy::decide(&self.node.host.config.get(), cluster)
     }
@@ -129,7 +134,7 @@ impl Console {
                     .reporter
                     .ask::<Option<String>>(*issuer, &Question::Session(secret.clone()))
                     .await;
-                user.ok().flatten().map(|it| Principal::user(&it))
+                user.ok().flatten().map(|name| Principal::user(&name))
             }
         };
         principal.ok_or_else(|| ErrorKind::NotSignedIn.with("the session has ended: sign in again"))

@@ -18,12 +18,12 @@ impl DeadLetter {
         let first = record
             .headers
             .iter()
-            .rposition(|it| it.0 == "__dlq.errors.topic")?;
+            .rposition(|header| header.0 == "__dlq.errors.topic")?;
         let own = record.headers.split_off(first);
         let header = |name: &str| {
             let found = own
                 .iter()
-                .find(|it| it.0 == format!("__dlq.errors.{name}"))?;
+                .find(|header| header.0 == format!("__dlq.errors.{name}"))?;
             str::from_utf8(found.1.as_ref()?).ok()
         };
         let topic = header("topic")?;
@@ -32,7 +32,7 @@ impl DeadLetter {
         // A compacted dead-letter topic needs this key.
         record
             .key
-            .take_if(|it| *it == format!("{topic}-{partition}-{offset}"));
+            .take_if(|key| *key == format!("{topic}-{partition}-{offset}"));
         let has_content = record.key.is_some() || record.value.is_some() || first > 0;
         Some(Self {
             topic: topic.to_owned(),
@@ -50,11 +50,13 @@ mod tests {
     const OWN: &str = "topic=jobs partition=1 offset=7";
 
     fn letter(key: &'static str, value: Option<&'static str>, headers: &str) -> Option<DeadLetter> {
-        let pairs = headers.split(' ').filter_map(|it| it.split_once('='));
-        let headers = pairs.map(|it| {
+        let pairs = headers
+            .split(' ')
+            .filter_map(|header| header.split_once('='));
+        let headers = pairs.map(|pair| {
             (
-                format!("__dlq.errors.{}", it.0).into(),
-                Some(it.1.to_owned().into()),
+                format!("__dlq.errors.{}", pair.0).into(),
+                Some(pair.1.to_owned().into()),
             )
         });
         DeadLetter::of(Record {
@@ -68,15 +70,18 @@ mod tests {
 
     #[test]
     fn a_copy_loses_only_what_the_last_letter_added() {
-        let it = letter(
+        let parsed = letter(
             "jobs-1-7",
             Some("v"),
             &format!("topic=first offset=2 {OWN}"),
         )
         .unwrap();
-        assert_eq!((&*it.topic, it.partition, it.offset), ("jobs", 1, 7));
         assert_eq!(
-            it.copy.map(|it| (it.key, it.headers.len())),
+            (&*parsed.topic, parsed.partition, parsed.offset),
+            ("jobs", 1, 7)
+        );
+        assert_eq!(
+            parsed.copy.map(|copy| (copy.key, copy.headers.len())),
             Some((None, 2))
         );
         assert!(letter("k", None, "topic=jobs").is_none());

@@ -125,7 +125,9 @@ impl IntoResponse for ApiError {
         let mut response = json(&self);
         *response.status_mut() = self.error.status();
         if self.is_retriable() {
-            let seconds = self.retry_after_ms.map_or(1, |it| it.div_ceil(1000));
+            let seconds = self
+                .retry_after_ms
+                .map_or(1, |delay_ms| delay_ms.div_ceil(1000));
             response
                 .headers_mut()
                 .insert(header::RETRY_AFTER, seconds.into());

@@ -73,7 +73,7 @@ enum Target {
 
 /// Returns `true` for the paths whose access the console controls.
 pub fn serves(path: &str) -> bool {
-    path.starts_with("/api/") || ASSETS.iter().any(|it| it.path == path)
+    path.starts_with("/api/") || ASSETS.iter().any(|asset| asset.path == path)
 }
 
 impl Mount {
@@ -102,8 +102,8 @@ impl Mount {
         for route in ROUTES {
             router = router.route(route.path, on(route.method, handler(Target::Api(route))));
         }
-        ASSETS.iter().fold(router, |router, it| {
-            router.route(it.path, get(handler(Target::File(it))))
+        ASSETS.iter().fold(router, |router, asset| {
+            router.route(asset.path, get(handler(Target::File(asset))))
         })
     }
 
@@ -208,7 +208,7 @@ async fn admit(
     }
     let path = RawPathParams::from_request_parts(&mut head, &())
         .await
-        .map_err(|it| ErrorKind::Invalid.with(it.body_text()))?;
+        .map_err(|rejection| ErrorKind::Invalid.with(rejection.body_text()))?;
     Ok(Call {
         console: Arc::clone(console),
         client: Client {
@@ -216,7 +216,10 @@ async fn admit(
             caller,
         },
         image: node.metadata.image(),
-        path: path.iter().map(|it| it.1.to_owned()).collect(),
+        path: path
+            .iter()
+            .map(|parameter| parameter.1.to_owned())
+            .collect(),
         policy,
         proof,
         is_signed_in,
@@ -256,11 +259,11 @@ async fn proof(
         return Ok(Proof::Connection(principal));
     };
     // After a visit to /metrics, a browser adds that login to all requests.
-    let header = text(&head.headers, header::AUTHORIZATION.as_str()).filter(|it| {
+    let header = text(&head.headers, header::AUTHORIZATION.as_str()).filter(|header| {
         !console
             .metrics_login
             .as_ref()
-            .is_some_and(|login| login.accepts(it))
+            .is_some_and(|login| login.accepts(header))
     });
     match (
         session::cookie(&head.headers, &console.node),
@@ -346,7 +349,7 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
                 .timeout(TIMEOUT, strandline_env::spawn("make a change", work).join())
                 .await;
             (
-                joined.ok().flatten().and_then(|it| it.ok()),
+                joined.ok().flatten().and_then(|result| result.ok()),
                 ", and may still make the change",
             )
         }

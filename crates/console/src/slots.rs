@@ -88,20 +88,29 @@ impl Drop for Slot {
         self.slots
             .holders
             .lock()
-            .retain(|it| !Arc::ptr_eq(it, &self.holder));
+            .retain(|holder| !Arc::ptr_eq(holder, &self.holder));
     }
 }
 
 /// Chooses the scan that ends for a new one. It is never a user's only scan.
 fn displaced(holders: &[Arc<Holder>], new: &Holder) -> Option<usize> {
-    let held = |by: &Holder| holders.iter().filter(|it| it.user == by.user).count();
+    let held = |by: &Holder| {
+        holders
+            .iter()
+            .filter(|holder| holder.user == by.user)
+            .count()
+    };
     // Several people may share a login or a proxy, so even their own tails leave room for a search.
-    let has_priority = new.kind != Kind::Tail && holders.iter().all(|it| it.kind == Kind::Tail);
+    let has_priority =
+        new.kind != Kind::Tail && holders.iter().all(|holder| holder.kind == Kind::Tail);
     let share = if has_priority { 1 } else { held(new) + 1 };
-    let above = holders.iter().enumerate().filter(|it| held(it.1) > share);
+    let above = holders
+        .iter()
+        .enumerate()
+        .filter(|entry| held(entry.1) > share);
     above
-        .min_by_key(|it| (it.1.kind, std::cmp::Reverse(held(it.1))))
-        .map(|it| it.0)
+        .min_by_key(|entry| (entry.1.kind, std::cmp::Reverse(held(entry.1))))
+        .map(|entry| entry.0)
 }
 
 #[cfg(test)]
@@ -126,7 +135,7 @@ mod tests {
     fn a_second_user_gets_half_and_tails_end_first() {
         let slots = Slots::new(4);
         let alice = [Kind::Export, Kind::Tail, Kind::Search, Kind::Tail]
-            .map(|it| take(&slots, "alice", 1, it));
+            .map(|kind| take(&slots, "alice", 1, kind));
         assert!(take(&slots, "alice", 2, Kind::Search).is_none());
         let bob = [(); 3].map(|()| take(&slots, "bob", 1, Kind::Tail));
         assert_eq!(bob.each_ref().map(Option::is_some), [true, true, false]);
@@ -140,7 +149,7 @@ mod tests {
     fn tails_leave_room_for_a_search_but_each_visitor_keeps_one() {
         for (hosts, is_admitted) in [([1, 1], true), ([1, 2], false)] {
             let slots = Slots::new(2);
-            let _tails = hosts.map(|it| take(&slots, "ANONYMOUS", it, Kind::Tail));
+            let _tails = hosts.map(|host| take(&slots, "ANONYMOUS", host, Kind::Tail));
             assert_eq!(
                 take(&slots, "ANONYMOUS", 1, Kind::Search).is_some(),
                 is_admitted

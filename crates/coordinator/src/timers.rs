@@ -18,13 +18,13 @@ pub struct Now {
 #[derive(Debug)]
 pub struct Timers<K> {
     now_ms: i64,
-    by_time: BTreeMap<Place, K>,
-    by_key: BTreeMap<K, Place>,
+    by_time: BTreeMap<DueKey, K>,
+    by_key: BTreeMap<K, DueKey>,
     next_number: u64,
 }
 
 /// A deadline, and a number that orders equal deadlines. Comparing the keys would be slower.
-type Place = (i64, u64);
+type DueKey = (i64, u64);
 
 impl<K> Default for Timers<K> {
     fn default() -> Self {

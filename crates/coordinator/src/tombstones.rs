@@ -16,9 +16,11 @@ pub fn tombstone_batches<'k, K>(
     let mut bytes = 0;
     keys.chunk_by(move |before, next| {
         if count == 0 {
-            (count, bytes) = (1, size(before));
+            count = 1;
+            bytes = size(before);
         }
-        (count, bytes) = (count + 1, bytes + size(next));
+        count += 1;
+        bytes += size(next);
         let fits = count <= MAX_COUNT && bytes <= MAX_BYTES;
         if !fits {
             count = 0;

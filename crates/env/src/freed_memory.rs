@@ -33,8 +33,8 @@ pub fn is_due() -> bool {
 /// if they are unknown.
 pub fn give_back_above(bytes: u64) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|it| it.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|it| it.split_whitespace().next()?.parse::<u64>().ok());
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
     let resident = kib.unwrap_or(0) << 10;
     if resident > bytes {
         give_back();

@@ -106,8 +106,12 @@ fn limits(folder: PathBuf, root: &Path, file: &str) -> Vec<u64> {
 
 /// Returns the size of the file systems that hold these directories, and counts each once. Blocks.
 pub fn provisioned_bytes<'a>(directories: impl Iterator<Item = &'a Path>) -> u64 {
-    let sizes = directories
-        .filter_map(|it| Some((rustix::fs::stat(it).ok()?.st_dev, disk_total_bytes(it))));
+    let sizes = directories.filter_map(|directory| {
+        Some((
+            rustix::fs::stat(directory).ok()?.st_dev,
+            disk_total_bytes(directory),
+        ))
+    });
     sizes
         .collect::<std::collections::HashMap<_, _>>()
         .values()

@@ -56,16 +56,16 @@ mod tests {
 
     #[test]
     fn no_stage_limits_32_processors_to_less_than_3_gb_per_second() {
-        let it = Parallelism::of(32);
+        let parallelism = Parallelism::of(32);
         // The second number is the estimated MB/s of one thread or connection.
         for (width, each) in [
-            (it.log_writers, 780),
-            (it.fetchers, 450),
-            (it.export_lanes, 800),
-            (it.upload_connections, 80),
+            (parallelism.log_writers, 780),
+            (parallelism.fetchers, 450),
+            (parallelism.export_lanes, 800),
+            (parallelism.upload_connections, 80),
         ] {
-            assert!(width * each >= 3000, "{it:?}");
+            assert!(width * each >= 3000, "{parallelism:?}");
         }
-        assert_eq!(it.cpu_threads, 32);
+        assert_eq!(parallelism.cpu_threads, 32);
     }
 }

@@ -22,7 +22,7 @@ pub fn read_file(path: impl AsRef<Path>) -> io::Result<String> {
 pub fn read(source: impl Read) -> io::Result<String> {
     String::from_utf8(read_bytes(source)?).map_err(|error| {
         let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = valid.split(|it| *it == b'\n').count();
+        let line = valid.split(|byte| *byte == b'\n').count();
         invalid(&format!("line {line} is not UTF-8: save the text as UTF-8"))
     })
 }
@@ -30,7 +30,7 @@ pub fn read(source: impl Read) -> io::Result<String> {
 /// Like [`read`], but a text that is not Unicode is Latin-1, as in Java's properties files.
 pub fn read_or_latin1(source: impl Read) -> io::Result<String> {
     let text = String::from_utf8(read_bytes(source)?);
-    Ok(text.unwrap_or_else(|it| it.as_bytes().iter().copied().map(char::from).collect()))
+    Ok(text.unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect()))
 }
 
 /// How a text is stored.
@@ -95,7 +95,7 @@ impl<R: Read> TextReader<R> {
         self.end = (length == 0).then_some(Ok(()));
         let head = &self.undecoded;
         let is_line =
-            head.ends_with(b"\n") && str::from_utf8(head).is_ok_and(|it| !it.contains('\0'));
+            head.ends_with(b"\n") && str::from_utf8(head).is_ok_and(|text| !text.contains('\0'));
         if self.encoding.is_none() && (length == 0 || head.len() >= HEAD_BYTES || is_line) {
             let (encoding, mark) = Encoding::detect(head);
             self.undecoded.drain(..mark);
@@ -109,7 +109,7 @@ impl<R: Read> TextReader<R> {
             Some(Encoding::Utf16Be) => self.decode_utf16(u16::from_be_bytes, &mut text),
             Some(Encoding::Utf32) => self.end = Some(Err("the text is UTF-32: save it as UTF-8")),
         }
-        self.holds_return = self.end.is_none() && text.pop_if(|it| *it == b'\r').is_some();
+        self.holds_return = self.end.is_none() && text.pop_if(|byte| *byte == b'\r').is_some();
         if text.contains(&b'\r') {
             let kept = (0..text.len()).filter(|at| !text[*at..].starts_with(b"\r\n"));
             text = kept.map(|at| text[at]).collect();
@@ -121,9 +121,9 @@ impl<R: Read> TextReader<R> {
     fn decode_utf16(&mut self, unit: fn([u8; 2]) -> u16, text: &mut Vec<u8>) {
         let units = self.undecoded.as_chunks().0.iter().copied().map(unit);
         let mut used = 0;
-        for it in char::decode_utf16(units).map_while(Result::ok) {
-            text.extend(it.encode_utf8(&mut [0; 4]).as_bytes());
-            used += 2 * it.len_utf16();
+        for character in char::decode_utf16(units).map_while(Result::ok) {
+            text.extend(character.encode_utf8(&mut [0; 4]).as_bytes());
+            used += 2 * character.len_utf16();
         }
         self.undecoded.drain(..used);
         // A character has at most four bytes.

@@ -37,21 +37,23 @@ fn carry_out(
     mut moves: Vec<Move>,
 ) -> HashSet<(Arc<str>, i32)> {
     // If two topics swap a name, its offset must leave before the other one arrives.
-    moves.sort_by_key(|it| {
-        it.to
+    moves.sort_by_key(|planned| {
+        planned
+            .to
             .as_ref()
             .is_some_and(|to| !OffsetResolver::is_parked(&to.0))
     });
     let id_bytes = group.id.len();
-    let bytes = |it: &Move| {
-        let copy = it
+    let bytes = |planned: &Move| {
+        let copy = planned
             .to
             .as_ref()
             .map_or(0, |to| id_bytes + to.0.len() + to.1.metadata.len() + 100);
-        id_bytes + it.from.as_ref().map_or(0, |it| it.len()) + copy
+        id_bytes + planned.from.as_ref().map_or(0, |key| key.len()) + copy
     };
-    let leaving = moves.partition_point(|it| {
-        it.to
+    let leaving = moves.partition_point(|planned| {
+        planned
+            .to
             .as_ref()
             .is_none_or(|to| OffsetResolver::is_parked(&to.0))
     });
@@ -63,19 +65,19 @@ fn carry_out(
     }
     moves
         .into_iter()
-        .filter_map(|it| Some((it.from?, it.partition)))
+        .filter_map(|planned| Some((planned.from?, planned.partition)))
         .collect()
 }
 
 fn stage(group: &mut Group, context: &mut Context<'_>, moves: &[Move]) -> Result<(), RecordError> {
     let keys: Vec<_> = moves
         .iter()
-        .filter_map(|it| Some((it.from.clone()?, it.partition)))
+        .filter_map(|planned| Some((planned.from.clone()?, planned.partition)))
         .collect();
     let copies = || {
         moves
             .iter()
-            .filter_map(|it| Some((it.to.as_ref()?, it.partition)))
+            .filter_map(|planned| Some((planned.to.as_ref()?, planned.partition)))
     };
     let mut records = offsets::tombstones(&group.id, &keys)?;
     for ((to, offset), partition) in copies() {
@@ -121,7 +123,7 @@ pub(crate) fn fence_members(
             group
                 .offsets
                 .committed()
-                .any(|it| it.2.topic_id == Some(*id) && it.2.seen_rewind >= stamp)
+                .any(|entry| entry.2.topic_id == Some(*id) && entry.2.seen_rewind >= stamp)
         };
         cluster
             .topic_name(*id)

@@ -151,7 +151,10 @@ fn first_broken<G>(
 
 fn owners_are_unique(group: &ConsumerGroup, _: &Timers) -> bool {
     let mut owned = BTreeSet::new();
-    let mut partitions = group.members.values().flat_map(|it| it.current.owned());
+    let mut partitions = group
+        .members
+        .values()
+        .flat_map(|member| member.current.owned());
     partitions.all(|partition| owned.insert(*partition)) && owned == group.owned
 }
 

@@ -239,7 +239,10 @@ impl GroupShard {
         }
         match self.phase {
             Phase::Active => match request {
-                Request::Join(join) => self.check_join(join).err().map(|it| request.refusal(it)),
+                Request::Join(join) => self
+                    .check_join(join)
+                    .err()
+                    .map(|error| request.refusal(error)),
                 _ => None,
             },
             Phase::Loading if matches!(request, Request::Heartbeat(_)) => {
@@ -346,7 +349,11 @@ impl GroupShard {
             return;
         };
         self.timers.cancel(&TimerKey::Action(Arc::clone(group_id)));
-        for member_id in group.classic().into_iter().flat_map(|it| &it.pending) {
+        for member_id in group
+            .classic()
+            .into_iter()
+            .flat_map(|classic| &classic.pending)
+        {
             self.timers.cancel(&TimerKey::Member(
                 Arc::clone(group_id),
                 Arc::clone(member_id),
@@ -412,7 +419,7 @@ impl Machine for GroupShard {
                 TimerKey::Member(id, member_id) | TimerKey::Step(id, member_id) => {
                     self.with_group(&id, now_ms, &mut effects, |group, context| {
                         match &mut group.protocol {
-                            Protocol::Classic(it) => on_member_timer(it, context, &member_id),
+                            Protocol::Classic(classic) => on_member_timer(classic, context, &member_id),
                             Protocol::Consumer(consumer) => {
                                 tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout or rebalance timeout");
                                 consumer.remove(&[member_id], context);

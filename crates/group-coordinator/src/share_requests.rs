@@ -45,19 +45,25 @@ pub(crate) fn serve(group: &mut Group, context: &mut Context<'_>, id: RequestId,
                 writer.reply_when_written(id, Reply::ShareHeartbeat(Ok(reply)));
                 Ok(())
             });
-            outcome.err().map(|it| Reply::ShareHeartbeat(Err(it)))
+            outcome
+                .err()
+                .map(|rejection| Reply::ShareHeartbeat(Err(rejection)))
         }
         Request::ShareOffsets(_) | Request::DeleteGroup(_) if writer.is_failing() => {
             Some(request.refusal(GroupError::CoordinatorNotAvailable))
         }
         Request::ShareOffsets(request) => {
             let outcome =
-                share.and_then(|it| it.change_offsets(id, request.change, context.cluster));
-            outcome.err().map(|it| Reply::ShareOffsets(Err(it)))
+                share.and_then(|share| share.change_offsets(id, request.change, context.cluster));
+            outcome
+                .err()
+                .map(|rejection| Reply::ShareOffsets(Err(rejection)))
         }
         Request::DeleteGroup(_) => {
-            let outcome = share.and_then(|it| it.delete(id).map_err(Rejection::from));
-            outcome.err().map(|it| request.refusal(it.error))
+            let outcome = share.and_then(|share| share.delete(id).map_err(Rejection::from));
+            outcome
+                .err()
+                .map(|rejection| request.refusal(rejection.error))
         }
         Request::ConsumerHeartbeat(_) => {
             let rejection = GroupError::GroupIdNotFound.because("this is a share group");
@@ -71,13 +77,16 @@ pub(crate) fn serve(group: &mut Group, context: &mut Context<'_>, id: RequestId,
             Some(request.refusal(GroupError::GroupIdNotFound))
         }
     };
-    context.effects.replies.extend(refusal.map(|it| (id, it)));
+    context
+        .effects
+        .replies
+        .extend(refusal.map(|reply| (id, reply)));
 }
 
 fn creates_group(request: &Request) -> bool {
     match request {
-        Request::ShareHeartbeat(it) => it.member_epoch == 0,
-        Request::ShareOffsets(it) => matches!(it.change, ShareOffsetsChange::Alter(_)),
+        Request::ShareHeartbeat(heartbeat) => heartbeat.member_epoch == 0,
+        Request::ShareOffsets(offsets) => matches!(offsets.change, ShareOffsetsChange::Alter(_)),
         _ => false,
     }
 }

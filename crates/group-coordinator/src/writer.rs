@@ -89,7 +89,8 @@ impl Group {
                 // A loaded group counts as stable, so its members must all rejoin.
                 _ => Some(unused),
             };
-            let record = generation.map(|it| classic.record_in(it, |m| m.assignment.clone()));
+            let record = generation
+                .map(|generation| classic.record_in(generation, |m| m.assignment.clone()));
             records.extend(record.transpose()?);
         }
         let consumer = self.consumer();
@@ -142,7 +143,8 @@ impl Group {
             context.stage(batch, Change::Round { group });
             writer.current = Some((work, batches));
         } else {
-            (writer.is_failing, writer.is_splitting) = (false, false);
+            writer.is_failing = false;
+            writer.is_splitting = false;
             context.effects.replies.append(&mut work.replies);
         }
     }
@@ -156,8 +158,9 @@ impl Group {
         let ids = match &mut self.protocol {
             Protocol::Classic(_) => return,
             Protocol::Consumer(consumer) => {
-                let size =
-                    |key: &&ConsumerKey| consumer.value(key).ok().flatten().map(|it| it.len());
+                let size = |key: &&ConsumerKey| {
+                    consumer.value(key).ok().flatten().map(|value| value.len())
+                };
                 let largest = work.keys.iter().max_by_key(size);
                 let ids = largest.map_or_else(Vec::new, |key| consumer.members_of(key));
                 consumer.remove(&ids, context);
@@ -165,7 +168,7 @@ impl Group {
             }
             Protocol::Share(share) => {
                 let size =
-                    |key: &&ShareGroupKey| share.value(key).ok().flatten().map(|it| it.len());
+                    |key: &&ShareGroupKey| share.value(key).ok().flatten().map(|value| value.len());
                 let largest = work.share_keys.iter().max_by_key(size);
                 let ids = Vec::from_iter(largest.and_then(ShareGroupKey::member_id).cloned());
                 ids.iter().for_each(|id| share.remove(id, context));

@@ -130,7 +130,7 @@ impl<'p> Appender<'p> {
             .unwrap_or_default();
         for limit in limits.iter() {
             let applies = match &limit.source {
-                Source::Disk(dirs) => dirs.iter().any(|it| partition.log.is_in(it)),
+                Source::Disk(dirs) => dirs.iter().any(|dir| partition.log.is_in(dir)),
                 Source::Follower(id) => partition.others_in_sync().contains(id),
             };
             if applies && !(on_credit && limit.pass_on_credit(bytes, clock.monotonic())) {

@@ -116,7 +116,7 @@ impl Controller {
     /// Waits for a while until this broker has applied the metadata at `offset` to its partitions.
     pub async fn has_applied(&self, offset: i64) -> bool {
         let mut applied = self.applied.clone();
-        let caught_up = async { applied.wait_for(|it| *it >= offset).await.is_ok() };
+        let caught_up = async { applied.wait_for(|applied| *applied >= offset).await.is_ok() };
         self.clock
             .timeout(DEFAULT_TIMEOUT, caught_up)
             .await
@@ -143,7 +143,7 @@ impl Controller {
             .is_some()
             || topics
                 .by_id(topic_id)
-                .is_some_and(|it| it.import().is_some())
+                .is_some_and(|topic| topic.import().is_some())
     }
 
     /// Waits until this broker has applied the controller's current metadata. Returns `false` if
@@ -270,7 +270,7 @@ impl Controller {
         change: impl Future<Output = Result<T, RequestError>>,
     ) -> Result<T, RequestError> {
         let mut is_hanging = self.is_disk_hanging.subscribe();
-        let hangs = async move { drop(is_hanging.wait_for(|it| *it).await) };
+        let hangs = async move { drop(is_hanging.wait_for(|is_hanging| *is_hanging).await) };
         self.await_applied_unless(timeout, change, hangs).await
     }
 

@@ -68,7 +68,7 @@ pub fn is_store_down(host: &Host) -> bool {
 pub async fn until_stuck(host: &Host) {
     let mut verdict = host.replicas.broker_context().health.verdict.subscribe();
     let _ = verdict
-        .wait_for(|it| it.has_no_bucket || it.is_disk_hanging())
+        .wait_for(|verdict| verdict.has_no_bucket || verdict.is_disk_hanging())
         .await;
 }
 
@@ -87,7 +87,9 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
         } => {
             let led = host.replicas.by_id(topic_id, index).ok();
             Answer::TieredEnd(
-                led.and_then(|it| full_follower::answer(&it, leader_epoch, committed)),
+                led.and_then(|partition| {
+                    full_follower::answer(&partition, leader_epoch, committed)
+                }),
             )
         }
         Question::Relieve(follower, request) => {
@@ -119,8 +121,8 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
         Question::Ping => Answer::Reached(true),
         Question::LocalStart(topic_id, index) => {
             let partition = host.replicas.follower("", topic_id, index);
-            let online = partition.filter(|it| !it.log.is_offline());
-            Answer::LocalStart(online.map(|it| it.log.local_log_start_offset()))
+            let online = partition.filter(|partition| !partition.log.is_offline());
+            Answer::LocalStart(online.map(|partition| partition.log.local_log_start_offset()))
         }
     }
 }

@@ -193,7 +193,7 @@ impl LedPartition {
     /// Returns `true` if the partition's table is enabled, or has files.
     pub fn has_table(&self) -> bool {
         self.config().strandline_table_format != TableFormat::None
-            || self.with_progress(|it| it.has_table_files) == Some(true)
+            || self.with_progress(|progress| progress.has_table_files) == Some(true)
     }
 
     /// Uses the term's tiering state, unless the term has ended.
@@ -221,14 +221,14 @@ impl LedPartition {
         kind: Kind,
         create: impl FnOnce() -> Option<T>,
     ) -> Option<Arc<T>> {
-        let known = self.with_jobs(kind, |it| it.memory(kind))?.or_else(|| {
+        let known = self.with_jobs(kind, |jobs| jobs.memory(kind))?.or_else(|| {
             // The creation and the drop of the data may take the partition's lock.
             let new: Memory = Arc::new(create()?);
-            self.with_jobs(kind, |it| {
-                if it.memory(kind).is_none() {
-                    it.remember(kind, Some(Arc::clone(&new)));
+            self.with_jobs(kind, |jobs| {
+                if jobs.memory(kind).is_none() {
+                    jobs.remember(kind, Some(Arc::clone(&new)));
                 }
-                it.memory(kind)
+                jobs.memory(kind)
             })?
         });
         known?.downcast().ok()
@@ -241,7 +241,7 @@ impl LedPartition {
 
     /// Returns `true` if another cluster writes to the chain.
     pub(crate) fn is_contested(&self) -> bool {
-        self.with_progress(|it| it.is_contested) == Some(true)
+        self.with_progress(|progress| progress.is_contested) == Some(true)
     }
 
     /// Fails if the chain does not belong to this log, or has lost manifests that a commit would

@@ -214,8 +214,8 @@ impl Partition {
 
     /// Returns `true` while the change to `cleanup.policy=compact` can be undone, and has records to lose.
     pub(crate) fn delays_compaction(&self) -> bool {
-        let hold = self.settings().hold.as_ref().map(|it| it.record);
-        hold.is_some_and(|it| it.delays_compaction && !it.window.is_purging)
+        let hold = self.settings().hold.as_ref().map(|hold| hold.record);
+        hold.is_some_and(|hold| hold.delays_compaction && !hold.window.is_purging)
             && !self.was_empty_before_compaction.load(Ordering::Relaxed)
     }
 
@@ -262,23 +262,23 @@ impl Partition {
 
     /// Keeps data for a kind of work until the role ends, and returns the data that is no longer kept.
     pub fn remember(&self, kind: Kind, mut memory: Option<Memory>) -> Option<Memory> {
-        self.with_jobs(kind, |it| memory = it.remember(kind, memory.take()));
+        self.with_jobs(kind, |jobs| memory = jobs.remember(kind, memory.take()));
         memory
     }
 
     /// Returns the data that a kind of work has kept.
     pub fn memory(&self, kind: Kind) -> Option<Memory> {
-        self.with_jobs(kind, |it| it.memory(kind))?
+        self.with_jobs(kind, |jobs| jobs.memory(kind))?
     }
 
     /// Returns `None` unless the role's last job of this kind has failed.
     pub(crate) fn failure(&self, kind: Kind) -> Option<Failure> {
-        self.with_jobs(kind, |it| it.failure(kind))?
+        self.with_jobs(kind, |jobs| jobs.failure(kind))?
     }
 
     /// Returns `true` if this kind of work has stopped, because it would have broken an invariant.
     pub fn is_halted(&self, kind: Kind) -> bool {
-        self.with_jobs(kind, |it| it.is_halted(kind)) == Some(true)
+        self.with_jobs(kind, |jobs| jobs.is_halted(kind)) == Some(true)
     }
 
     /// Returns the leader epoch if this broker leads.
@@ -486,7 +486,7 @@ impl Partition {
         let committed = self.log.high_watermark();
         let reached = replica
             .waiters()
-            .map(|it| it.take_reached(written, committed));
+            .map(|waiters| waiters.take_reached(written, committed));
         drop(replica);
         Wait::end_all(reached.unwrap_or_default(), Ok(()));
         self.watchers.wake();
@@ -494,7 +494,10 @@ impl Partition {
 
     /// Fails the waiters that `is_wanted` selects, and wakes the fetches.
     pub(crate) fn fail_waiters(&self, error: CommitError, is_wanted: fn(&Wait) -> bool) {
-        let failed = self.replica().waiters().map(|it| it.take(is_wanted));
+        let failed = self
+            .replica()
+            .waiters()
+            .map(|waiters| waiters.take(is_wanted));
         Wait::end_all(failed.unwrap_or_default(), Err(error));
         self.watchers.wake();
     }

@@ -216,7 +216,7 @@ impl ReplicaManager {
         let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
         self.tier
             .iter()
-            .for_each(|it| it.allow_producer_objects(has_rewinds));
+            .for_each(|tier| tier.allow_producer_objects(has_rewinds));
         *self.broker_context.rewind_history.lock() =
             has_rewinds.then(|| image.rewind_history().clone());
         let old = self.index.load_full();

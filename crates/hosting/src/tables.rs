@@ -63,7 +63,7 @@ impl Tables {
     pub fn start_repair(&self, partitions: &[LedPartition], request: RepairRequest) {
         let tables: Vec<_> = partitions
             .iter()
-            .filter_map(|it| Table::of(it, &self.0))
+            .filter_map(|partition| Table::of(partition, &self.0))
             .collect();
         let Some(first) = tables.first() else {
             return;
@@ -77,8 +77,15 @@ impl Tables {
             table.partition.wake_table();
         }
         if is_new {
-            exchange.tables.values().for_each(|it| it.request_check());
-            self.0.lake.registry.iter().for_each(|it| it.forget());
+            exchange
+                .tables
+                .values()
+                .for_each(|table| table.request_check());
+            self.0
+                .lake
+                .registry
+                .iter()
+                .for_each(|registry| registry.forget());
         }
     }
 
@@ -137,18 +144,23 @@ impl Work for Tables {
 
     async fn scan(&mut self) -> Scan {
         let replicas = &self.0.host.replicas;
-        let mut led = replicas.led_matching(|it| it.strandline_table_format != TableFormat::None);
+        let mut led =
+            replicas.led_matching(|config| config.strandline_table_format != TableFormat::None);
         // A disabled table may still have files.
         let open = self
             .0
             .open()
             .into_iter()
             .filter_map(|(id, index)| replicas.by_id(id, index).ok());
-        led.extend(open.filter(|it| it.config().strandline_table_format == TableFormat::None));
+        led.extend(
+            open.filter(|partition| {
+                partition.config().strandline_table_format == TableFormat::None
+            }),
+        );
         let checked = led.len();
         let due = led
             .into_iter()
-            .filter_map(|it| self.need(&it).map(|need| (it, need)));
+            .filter_map(|partition| self.need(&partition).map(|need| (partition, need)));
         Scan {
             due: due.collect(),
             checked,

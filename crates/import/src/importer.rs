@@ -74,8 +74,13 @@ impl Importer {
 
     async fn run(&self) {
         let mut images = self.node.metadata.subscribe();
-        let source =
-            |it: &Arc<ImportRecord>| (it.servers.clone(), it.cluster_id.clone(), it.access.clone());
+        let source = |import: &Arc<ImportRecord>| {
+            (
+                import.servers.clone(),
+                import.cluster_id.clone(),
+                import.access.clone(),
+            )
+        };
         loop {
             let import = images.borrow().import().cloned();
             let incomplete_since_ms = AtomicI64::new(i64::MAX);
@@ -94,7 +99,7 @@ impl Importer {
             let current = import.as_ref().map(source);
             tokio::select! {
                 () = work => {}
-                changed = images.wait_for(|it| it.import().map(source) != current) => if changed.is_err() { return },
+                changed = images.wait_for(|image| image.import().map(source) != current) => if changed.is_err() { return },
             }
             self.copier.clear();
         }

@@ -72,7 +72,7 @@ impl Committed {
             ));
         }
         let batches = split(&read.parts)
-            .map_err(|it| LakeError::corrupt(&remote.chain().manifests_key(), it))?;
+            .map_err(|error| LakeError::corrupt(&remote.chain().manifests_key(), error))?;
         Self::of(batches, transactions, offsets).await
     }
 
@@ -85,7 +85,7 @@ impl Committed {
         let batches = split(&[content])
             .and_then(|all| all.iter().try_for_each(Batch::verify_crc).map(|()| all));
         Self::of(
-            batches.map_err(|it| LakeError::corrupt("the local log", it))?,
+            batches.map_err(|error| LakeError::corrupt("the local log", error))?,
             transactions,
             offsets,
         )
@@ -202,8 +202,9 @@ fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) -> Vec<Range
         if !header.attributes.is_transactional() || !producers.contains(&header.producer_id) {
             return true;
         }
-        let adjacent = dropped.pop_if(|it| it.end == header.base_offset);
-        dropped.push(adjacent.map_or(header.base_offset, |it| it.start)..header.next_offset());
+        let adjacent = dropped.pop_if(|range| range.end == header.base_offset);
+        dropped
+            .push(adjacent.map_or(header.base_offset, |range| range.start)..header.next_offset());
         false
     });
     dropped

@@ -200,11 +200,11 @@ impl Conversion {
         self.group
             .rows
             .front()
-            .filter(|it| !self.resolved.covers(&it.1.record, parts))?;
+            .filter(|row| !self.resolved.covers(&row.1.record, parts))?;
         self.group
             .rows
             .iter()
-            .for_each(|it| wanted.add(&it.1.record, parts));
+            .for_each(|row| wanted.add(&row.1.record, parts));
         Some(wanted)
     }
 
@@ -228,7 +228,8 @@ impl Conversion {
                 .or_insert_with(|| Rows::new(&layout.descriptor));
             bytes -= rows.bytes;
             writer.write(rows, self.task.partition, row);
-            (bytes, count) = (bytes + rows.bytes, count + 1);
+            bytes += rows.bytes;
+            count += 1;
             if writer.lacks_columns() || writer.is_full() {
                 break;
             }
@@ -281,7 +282,7 @@ impl Conversion {
         }
         group.source_bytes -= source_bytes;
         self.covered.source_bytes += source_bytes;
-        self.covered.offsets.end = group.rows.front().map_or(end, |it| it.1.record.offset);
+        self.covered.offsets.end = group.rows.front().map_or(end, |row| row.1.record.offset);
         self.covered.unreadable += std::mem::take(&mut group.unreadable);
         self.is_complete = group.is_last && group.rows.is_empty()
             || bytes >= self.task.file_bytes

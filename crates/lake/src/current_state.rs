@@ -46,8 +46,11 @@ pub async fn current_state(
         let value = type_of(topic, record, Part::Value, format).await?;
         newest.row = value.as_ref().and_then(fields::row_of);
     }
-    let offset = record.as_ref().map(|it| it.offset);
-    let lists_fields = schema.columns.iter().any(|it| it.role == Role::AfterFields);
+    let offset = record.as_ref().map(|record| record.offset);
+    let lists_fields = schema
+        .columns
+        .iter()
+        .any(|column| column.role == Role::AfterFields);
     let may_be_older = offset < Some(remote.view().manifest().cleaned_end() - 1);
     // A registry that has lost its data gives their ids to other schemas.
     let is_registered = format == ValueFormat::Registry;
@@ -57,13 +60,13 @@ pub async fn current_state(
         let is_newer = Some(row.record.offset) > offset;
         let is_contradicted = |names: &[String]| {
             Some(row.record.offset) == offset
-                && newest.row.iter().flatten().map(|it| &it.0).ne(names)
+                && newest.row.iter().flatten().map(|field| &field.0).ne(names)
         };
         if let Some(names) = row
             .after_fields
-            .filter(|it| is_newer || newest.row.is_none() || is_contradicted(it))
+            .filter(|names| is_newer || newest.row.is_none() || is_contradicted(names))
         {
-            newest.row = Some(names.into_iter().map(|it| (it, None)).collect());
+            newest.row = Some(names.into_iter().map(|name| (name, None)).collect());
             record = None;
         }
         record = record.or(Some(row.record));
@@ -72,7 +75,7 @@ pub async fn current_state(
         return Ok((i64::MIN, query.text(&schema, &newest, None)));
     };
     // The keys may be in the registry although the values are not.
-    let has_key_data = schema.columns.iter().any(|it| it.role == Role::Key);
+    let has_key_data = schema.columns.iter().any(|column| column.role == Role::Key);
     let key_format = if has_key_data {
         ValueFormat::Registry
     } else {
@@ -83,12 +86,12 @@ pub async fn current_state(
     // A key of eight bytes may be a plain number.
     let has_id = key_format == ValueFormat::Registry
         && Frame::of(&record, Part::Key).is_some()
-        && (has_key_data || record.key.as_ref().is_some_and(|it| it.len() != 8));
+        && (has_key_data || record.key.as_ref().is_some_and(|key| key.len() != 8));
     if has_id && has_key_data {
-        newest.key = newest.key.filter(|it| fields::is_stored_key(&schema, it));
+        newest.key = newest.key.filter(|key| fields::is_stored_key(&schema, key));
     }
     newest.other_key = match &key_schema {
-        Some(it) => (has_id || newest.key.is_some()).then(|| it.is_former.clone()),
+        Some(key_schema) => (has_id || newest.key.is_some()).then(|| key_schema.is_former.clone()),
         None => key_schema::has_other_form(&record, query.dialect),
     };
     // Another partition may know the columns.
@@ -107,9 +110,9 @@ async fn newest_row(
     lists_fields: bool,
 ) -> Result<Option<KeyedRow>, LakeError> {
     let mut files = remote.table().state()?.unwrap_or_default().files;
-    files.retain(|it| !it.is_lost);
-    files.sort_by_key(|it| it.last_offset);
-    let rank = |it: &KeyedRow| (it.after_fields.is_some(), it.record.offset);
+    files.retain(|file| !file.is_lost);
+    files.sort_by_key(|file| file.last_offset);
+    let rank = |row: &KeyedRow| (row.after_fields.is_some(), row.record.offset);
     let _memory = topic.lake.workers.acquire().await;
     let mut newest = None;
     for file in files.iter().rev().take(SEARCHED_FILES) {
@@ -137,7 +140,11 @@ async fn newest_value(
     log: &impl Transactions,
 ) -> Result<Option<Record>, LakeError> {
     let files = remote.table().state()?.unwrap_or_default().files;
-    let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
+    let end = files
+        .iter()
+        .map(|file| file.last_offset + 1)
+        .max()
+        .unwrap_or(0);
     let mut newest = None;
     let _memory = topic.lake.workers.acquire().await;
     for count in SEARCHED_OFFSETS {
@@ -147,8 +154,8 @@ async fn newest_value(
             start = input.offsets.end;
             let last = move || {
                 std::iter::from_fn(|| input.next())
-                    .map(|it| it.record)
-                    .filter(|it| it.value.is_some() && it.key.is_some())
+                    .map(|row| row.record)
+                    .filter(|record| record.value.is_some() && record.key.is_some())
                     .last()
             };
             newest = topic.lake.compute(last).await?.or(newest);
@@ -174,10 +181,10 @@ async fn type_of(
         };
         let envelope = bytes
             .as_deref()
-            .and_then(|it| Envelope::of(str::from_utf8(it).ok()?, None));
+            .and_then(|bytes| Envelope::of(str::from_utf8(bytes).ok()?, None));
         return Ok(envelope
-            .and_then(|it| ConnectSchema::compile(it.schema))
-            .map(|it| it.data_type()));
+            .and_then(|envelope| ConnectSchema::compile(envelope.schema))
+            .map(|schema| schema.data_type()));
     };
     let mut wanted = Wanted::for_table();
     wanted.add(record, &[part]);
@@ -185,6 +192,6 @@ async fn type_of(
     Ok(resolved
         .get(part, frame.id)
         .ok()
-        .filter(|it| part == Part::Value || it.decode(frame).is_ok())
-        .and_then(|it| it.data_type(frame).ok()))
+        .filter(|schema| part == Part::Value || schema.decode(frame).is_ok())
+        .and_then(|schema| schema.data_type(frame).ok()))
 }

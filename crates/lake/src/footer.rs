@@ -47,5 +47,5 @@ pub(crate) async fn schema(
 ) -> Result<Option<Schema>, LakeError> {
     Ok(read(bucket, key, size)
         .await?
-        .and_then(|it| physical::schema_of(it.file_metadata()).ok()))
+        .and_then(|footer| physical::schema_of(footer.file_metadata()).ok()))
 }

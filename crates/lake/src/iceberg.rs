@@ -112,7 +112,7 @@ impl IcebergTable {
     pub fn has_registered(&self, partition: i32, version: u64) -> bool {
         self.registered
             .get(&partition)
-            .is_some_and(|it| it.1 >= version)
+            .is_some_and(|registered| registered.1 >= version)
     }
 
     /// Names the deleted topics that can still return. Dropping their table leaves its data.
@@ -139,7 +139,7 @@ impl IcebergTable {
         let others = self
             .chains
             .clone()
-            .filter(|it| it.partitions > states.len());
+            .filter(|chains| chains.partitions > states.len());
         let updated =
             Box::pin(self.register(states, others.is_some(), settings, is_deleted, now_ms)).await;
         let Err(LakeError::LacksPartitions) = &updated else {
@@ -164,7 +164,7 @@ impl IcebergTable {
     ) -> Result<Registered, LakeError> {
         let has_mixed_days = states
             .values()
-            .any(|it| it.files.first().is_some_and(TableFile::is_mixed));
+            .any(|state| state.files.first().is_some_and(TableFile::is_mixed));
         let mut table = self
             .lifecycle
             .open(settings.format_version, has_mixed_days, is_deleted)
@@ -186,7 +186,12 @@ impl IcebergTable {
         .await?;
         let must_delete =
             self.expiries.is_multiple_of(EXPIRIES_PER_LISTING) || !table.has_old_snapshots();
-        let oldest = Vec::from_iter(table.oldest_snapshots().iter().map(|it| it.snapshot_id));
+        let oldest = Vec::from_iter(
+            table
+                .oldest_snapshots()
+                .iter()
+                .map(|snapshot| snapshot.snapshot_id),
+        );
         if self.cleaned.0 != oldest
             && let Some(released) = self.objects.clean_up(&table, must_delete).await?
         {
@@ -231,13 +236,16 @@ impl IcebergTable {
             states
                 .keys()
                 .copied()
-                .filter(|it| !self.checked.contains_key(it)),
+                .filter(|partition| !self.checked.contains_key(partition)),
         );
         let versions = base.groups.versions();
         let mut due = BTreeMap::new();
         let mut failure = None;
         for (&partition, state) in states {
-            let pair = (versions.get(&partition).map_or(0, |it| *it), state.version);
+            let pair = (
+                versions.get(&partition).map_or(0, |version| *version),
+                state.version,
+            );
             self.topic.listed_versions.lock().insert(partition, pair.0);
             let is_same = pair.0 == pair.1 || self.registered.get(&partition) == Some(&pair);
             if pair.0 > pair.1 || is_same && !unchecked.contains(&partition) {
@@ -249,7 +257,7 @@ impl IcebergTable {
         }
         while !due.is_empty() || base.is_older {
             let groups = base.groups.next_commit(&due, settings.has_format_3);
-            for partition in groups.iter().flat_map(|it| it.versions.keys()) {
+            for partition in groups.iter().flat_map(|group| group.versions.keys()) {
                 due.remove(partition);
             }
             let (changes, failed) = commit.prepare(table, groups, states, &unchecked).await?;
@@ -258,8 +266,8 @@ impl IcebergTable {
                 return Err(failed.unwrap_or(LakeError::LacksPartitions));
             }
             let versions = commit.run(table, base, &changes).await?;
-            for (&partition, share) in changes.iter().flat_map(|it| &it.shares) {
-                let listed = versions.get(&partition).map_or(0, |it| *it);
+            for (&partition, share) in changes.iter().flat_map(|change| &change.shares) {
+                let listed = versions.get(&partition).map_or(0, |version| *version);
                 self.registered
                     .insert(partition, (listed, share.state.version));
                 self.checked.remove(&partition);
@@ -288,15 +296,15 @@ impl IcebergTable {
         let foreign = table
             .snapshots
             .iter()
-            .filter(|it| !self.objects.is_ours(table, it));
-        let foreign = Vec::from_iter(foreign.map(|it| it.snapshot_id));
+            .filter(|snapshot| !self.objects.is_ours(table, snapshot));
+        let foreign = Vec::from_iter(foreign.map(|snapshot| snapshot.snapshot_id));
         let updates = [json!({"action": "remove-snapshots", "snapshot-ids": ids})];
         *table = match self.lifecycle.commit(table, &updates).await {
             // The broker that was first expires them too.
             Err(LakeError::Rejected { status: 409, .. }) => return Ok(()),
             committed => committed?,
         };
-        if !foreign.is_empty() && foreign.iter().all(|it| ids.contains(it)) {
+        if !foreign.is_empty() && foreign.iter().all(|id| ids.contains(id)) {
             self.topic
                 .keys
                 .delete_files_of_other_writers(&self.objects.bucket)

@@ -116,8 +116,8 @@ impl PartitionTable {
         let Some(state) = remote
             .table()
             .state()?
-            .filter(|it| is_ready && input.awaits(it, &offsets))
-            .filter(|it| self.late_aborts.limit(it).is_none())
+            .filter(|state| is_ready && input.awaits(state, &offsets))
+            .filter(|state| self.late_aborts.limit(state).is_none())
         else {
             return Ok(());
         };
@@ -146,7 +146,11 @@ impl PartitionTable {
     ) -> Result<Progress, LakeError> {
         if let Some(converted) = self.ahead.take() {
             remote.table().cancel_commit_with_upload();
-            if let Some(state) = remote.table().state()?.filter(|it| *it == converted.next) {
+            if let Some(state) = remote
+                .table()
+                .state()?
+                .filter(|state| *state == converted.next)
+            {
                 self.late_aborts.note_clean(&state);
                 converted.count(&Turn::new(topic, remote, input, state, now_ms));
                 self.is_swept = true;
@@ -220,7 +224,10 @@ impl PartitionTable {
         log: &impl Transactions,
     ) -> Result<Option<u64>, LakeError> {
         let findings = &mut self.findings;
-        if findings.requested.is_some_and(|it| it.must_start_over) {
+        if findings
+            .requested
+            .is_some_and(|request| request.must_start_over)
+        {
             restart::start_over(turn).await?;
             findings.requested = Some(RepairOptions::default());
             return Ok(Some(0));
@@ -393,11 +400,11 @@ impl PartitionTable {
     async fn close(&mut self, turn: &Turn<'_>, positions: Vec<usize>) -> Result<(), LakeError> {
         let files = Vec::from_iter(positions.into_iter().map(|at| turn.state.files[at].clone()));
         let contents = self.read(turn, &files).await?;
-        let closed = |it: &TableFile| TableFile {
+        let closed = |file: &TableFile| TableFile {
             is_small: false,
             is_reopened: false,
-            merges: it.merges.saturating_add(1),
-            ..it.clone()
+            merges: file.merges.saturating_add(1),
+            ..file.clone()
         };
         let copies = files.iter().map(closed).zip(contents).collect();
         turn.replace(&files, copies).await
@@ -408,10 +415,10 @@ impl PartitionTable {
         turn: &Turn<'_>,
         files: &[TableFile],
     ) -> Result<Vec<Bytes>, TieringError> {
-        if files.iter().map(|it| it.bytes).sum::<u64>() > LIGHT_BYTES {
+        if files.iter().map(|file| file.bytes).sum::<u64>() > LIGHT_BYTES {
             turn.reserve().await;
         }
-        let reads = Vec::from_iter(files.iter().map(|it| turn.remote.table().read_file(it)));
+        let reads = Vec::from_iter(files.iter().map(|file| turn.remote.table().read_file(file)));
         let mut reads = stream::iter(reads).buffered(PARALLEL_READS);
         let mut contents = Vec::new();
         while let Some(read) = reads.next().await {
@@ -426,7 +433,9 @@ fn reopened(state: &TableState, positions: Vec<usize>) -> TableState {
     let mut next = state.successor();
     for at in positions {
         let file = &mut next.files[at];
-        (file.is_small, file.is_reopened, file.version) = (true, true, next.version);
+        file.is_small = true;
+        file.is_reopened = true;
+        file.version = next.version;
     }
     next
 }

@@ -37,15 +37,16 @@ impl Placement {
             Self::ByDay => Some(day),
             Self::Crowded { now_ms } => Some(unless_old(*now_ms)),
             Self::Again { files, mixed } => {
-                let spans = |it: &&TableFile| (it.first_offset..=it.last_offset).contains(&offset);
+                let spans =
+                    |file: &&TableFile| (file.first_offset..=file.last_offset).contains(&offset);
                 let around = mixed
-                    .get(mixed.partition_point(|it| it.last_offset < offset))
+                    .get(mixed.partition_point(|file| file.last_offset < offset))
                     .filter(spans);
-                let day = around.map_or(day, |it| unless_old(it.converted_ms));
+                let day = around.map_or(day, |file| unless_old(file.converted_ms));
                 files
                     .iter()
                     .filter(spans)
-                    .any(|it| it.day == day)
+                    .any(|file| file.day == day)
                     .then_some(day)
             }
         }
@@ -54,15 +55,15 @@ impl Placement {
 
 /// Returns `true` if the merge of two adjacent files of mixed days would keep their rule.
 pub(crate) fn may_join_mixed(state: &TableState, earlier: &TableFile, later: &TableFile) -> bool {
-    let is_between = |it: &&TableFile| {
-        it.last_offset > earlier.last_offset && it.first_offset < later.first_offset
+    let is_between = |file: &&TableFile| {
+        file.last_offset > earlier.last_offset && file.first_offset < later.first_offset
     };
     day_of(earlier.converted_ms) == day_of(later.converted_ms)
         && state
             .files
             .iter()
             .filter(is_between)
-            .all(|it| is_recent(it.day, later.converted_ms))
+            .all(|file| is_recent(file.day, later.converted_ms))
 }
 
 fn is_recent(day: i32, at_ms: i64) -> bool {

@@ -171,7 +171,7 @@ impl StepInput {
         cleaned_end: Offset,
         now_ms: i64,
     ) -> Option<TableFile> {
-        let first_row = state.files.iter().map(|it| it.first_offset).min()?;
+        let first_row = state.files.iter().map(|file| file.first_offset).min()?;
         let settings = &self.settings;
         let log_start = self.log_start_offset;
         let outlives_log = settings.retention_ms.is_some() && settings.decoding.has_format_3;
@@ -219,8 +219,8 @@ impl StepInput {
     ) -> Result<Placement, LakeError> {
         let settings = &self.settings;
         let files = &state.files;
-        let is_tiny = |it: &&TableFile| {
-            settings.decoding.has_format_2 && it.bytes < TINY_BYTES.min(settings.file_bytes / 2)
+        let is_tiny = |file: &&TableFile| {
+            settings.decoding.has_format_2 && file.bytes < TINY_BYTES.min(settings.file_bytes / 2)
         };
         let tiny = files.iter().filter(is_tiny).count();
         if files.len() - tiny >= MAX_FILES {
@@ -242,15 +242,18 @@ impl StepInput {
         let (released, held): (Vec<_>, Vec<_>) = state
             .retired
             .iter()
-            .partition(|it| it.version <= self.released_version);
-        let mut due = HashSet::from_iter(released.iter().map(|it| it.file.id));
+            .partition(|retired| retired.version <= self.released_version);
+        let mut due = HashSet::from_iter(released.iter().map(|retired| retired.file.id));
         for (is_small, limit) in [(true, MAX_RETIRED_SMALL_FILES), (false, MAX_FILES)] {
-            let mut held = Vec::from_iter(held.iter().filter(|it| it.file.is_small == is_small));
+            let mut held = Vec::from_iter(
+                held.iter()
+                    .filter(|retired| retired.file.is_small == is_small),
+            );
             if held.len() > limit {
                 let kept = limit * 2 / 5;
                 held.truncate(held.len() - kept);
-                held.sort_by_key(|it| it.file.version);
-                due.extend(held[kept..].iter().map(|it| it.file.id));
+                held.sort_by_key(|retired| retired.file.version);
+                due.extend(held[kept..].iter().map(|retired| retired.file.id));
             }
         }
         due
@@ -309,7 +312,7 @@ impl StepInput {
                 && run[0].day == run[MERGE_FILES - 1].day
                 && run
                     .windows(2)
-                    .all(|it| are_neighbours(state, &it[0], &it[1]))
+                    .all(|pair| are_neighbours(state, &pair[0], &pair[1]))
             {
                 positions.extend(at..at + MERGE_FILES);
                 at += MERGE_FILES;
@@ -342,7 +345,7 @@ impl StepInput {
         let peers = run[first..].chunk_by(|a, b| a.merges == b.merges).next()?;
         let is_quiet = peers
             .iter()
-            .all(|it| it.merges == 0 && it.bytes < self.settings.file_bytes / QUIET_SHARE);
+            .all(|file| file.merges == 0 && file.bytes < self.settings.file_bytes / QUIET_SHARE);
         let count = if is_quiet {
             MERGE_QUIET_FILES
         } else {

@@ -103,7 +103,7 @@ impl Schema {
         // Release 0.3.3 numbers the columns by their position.
         for (id, column) in (FIRST_COLUMN_ID..)
             .zip(&mut schema.columns)
-            .filter(|it| it.1.id == 0)
+            .filter(|entry| entry.1.id == 0)
         {
             column.id = id;
         }
@@ -138,7 +138,7 @@ impl Schema {
     /// Takes the meaning of the columns that either schema has guessed from `known`, by their names.
     pub(crate) fn explained_by(mut self, known: &Self) -> Self {
         for column in &mut self.columns {
-            if let Some(same) = known.columns.iter().find(|it| it.may_be(column)) {
+            if let Some(same) = known.columns.iter().find(|other| other.may_be(column)) {
                 *column = Column {
                     id: column.id,
                     ..same.clone()
@@ -169,7 +169,7 @@ impl Column {
             Box::new(
                 self.parts
                     .last()
-                    .map_or(DataType::JSON, |it| it.to_field().kind),
+                    .map_or(DataType::JSON, |part| part.to_field().kind),
             )
         };
         let kind = match self.kind {
@@ -197,7 +197,8 @@ impl Column {
     }
 
     fn may_be(&self, other: &Self) -> bool {
-        let is_text = |it: &Self| matches!(it.kind, Kind::Scalar(Scalar::String | Scalar::Json));
+        let is_text =
+            |column: &Self| matches!(column.kind, Kind::Scalar(Scalar::String | Scalar::Json));
         (self.is_guessed || other.is_guessed)
             && (&self.name, self.role) == (&other.name, other.role)
             && (self.kind == other.kind || is_text(self) && is_text(other))

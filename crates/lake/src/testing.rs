@@ -86,7 +86,7 @@ pub(crate) fn rows_in(file: Bytes) -> Vec<Vec<(String, Field)>> {
     reader
         .get_row_iter(None)
         .unwrap()
-        .map(|it| it.unwrap().into_columns())
+        .map(|row| row.unwrap().into_columns())
         .collect()
 }
 
@@ -103,7 +103,7 @@ pub fn split_json_lines(data: &[u8]) {
     for (line, row) in lines.iter().zip(rows_in(table.convert(&lines).1)) {
         // This parser rejects some valid values, such as very deep ones.
         let parsed = serde_json::from_slice::<serde_json::Map<_, _>>(without_bom(
-            Frame::prefixed(line).map_or(line, |it| it.payload),
+            Frame::prefixed(line).map_or(line, |frame| frame.payload),
         ));
         let Field::Null = &row[5].1 else {
             continue;
@@ -116,7 +116,7 @@ pub fn split_json_lines(data: &[u8]) {
             .schema
             .columns
             .iter()
-            .any(|it| it.is_declared && it.role != crate::schema::Role::ValueError)
+            .any(|column| column.is_declared && column.role != crate::schema::Role::ValueError)
         {
             continue;
         }
@@ -126,7 +126,7 @@ pub fn split_json_lines(data: &[u8]) {
                 .columns
                 .iter()
                 .zip(&row[7..])
-                .filter(|it| it.0.role.is_field())
+                .filter(|entry| entry.0.role.is_field())
         };
         for (column, (_, cell)) in columns() {
             let field = fields.get(&column.field).unwrap_or_default();
@@ -134,14 +134,14 @@ pub fn split_json_lines(data: &[u8]) {
             let is_near = |cell: f64| {
                 field
                     .as_f64()
-                    .is_some_and(|it| (it - cell).abs() <= cell.abs() * 1e-9 + 1e-300)
+                    .is_some_and(|number| (number - cell).abs() <= cell.abs() * 1e-9 + 1e-300)
             };
             let is_same = match (cell, column.kind) {
                 (Field::Bool(cell), _) => field == *cell,
                 (Field::Long(cell), _) => field == *cell || field.is_f64() && is_near(*cell as f64),
                 (Field::Decimal(cell), _) => field
                     .as_u64()
-                    .is_none_or(|it| cell.data().ends_with(&it.to_be_bytes())),
+                    .is_none_or(|number| cell.data().ends_with(&number.to_be_bytes())),
                 (Field::Double(cell), _) => is_near(*cell),
                 (Field::Str(cell), Kind::Scalar(Scalar::String)) => field == cell,
                 (Field::Str(cell), _) => serde_json::from_str(cell).ok().as_ref() == Some(field),
@@ -152,7 +152,8 @@ pub fn split_json_lines(data: &[u8]) {
         assert!(
             fields
                 .iter()
-                .all(|(name, it)| it.is_null() || columns().any(|it| it.0.field == *name)),
+                .all(|(name, value)| value.is_null()
+                    || columns().any(|entry| entry.0.field == *name)),
             "{fields:?} are lost"
         );
     }

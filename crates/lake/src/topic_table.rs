@@ -104,7 +104,11 @@ impl TopicTable {
     pub(crate) async fn recent_schema(&self) -> Result<Arc<Schema>, LakeError> {
         let known = self.schema.lock().await.clone();
         match known {
-            Some(it) if store::is_last(&self.lake.bucket, &self.keys, it.number).await? => Ok(it),
+            Some(schema)
+                if store::is_last(&self.lake.bucket, &self.keys, schema.number).await? =>
+            {
+                Ok(schema)
+            }
             _ => self.newest_schema().await,
         }
     }
@@ -131,7 +135,7 @@ impl TopicTable {
         loop {
             if let Some(schema) = known
                 .clone()
-                .filter(|it| evolve::next(it, requests, has_format_2).is_none())
+                .filter(|schema| evolve::next(schema, requests, has_format_2).is_none())
             {
                 return Ok(schema);
             }
@@ -177,14 +181,14 @@ impl TopicTable {
         let (stored, last_number) = store::newest(bucket, keys).await?;
         if purpose != Purpose::Extend
             && stored.number == last_number
-            && known.as_ref().is_some_and(|it| stored.extends(it))
+            && known.as_ref().is_some_and(|known| stored.extends(known))
         {
             return Ok(Arc::clone(known.insert(Arc::new(stored))));
         }
         let newest = Newest::list(bucket, keys).await?;
         let mut used = newest.schemas(bucket, false).await?;
         if stored.number == 0 && purpose == Purpose::Extend
-            || used.iter().any(|it| !stored.extends(it))
+            || used.iter().any(|schema| !stored.extends(schema))
         {
             used = newest.schemas(bucket, true).await?;
         }

@@ -83,14 +83,14 @@ impl Markers {
     /// Returns the right entries. A stored one counts only where the batches cannot tell.
     pub(crate) fn correct(&self, stored: &[AbortedTransaction]) -> Vec<AbortedTransaction> {
         let entry = |abort: &Abort| {
-            let at = stored.binary_search_by_key(&abort.offset, |it| it.last_offset);
-            let own = at.ok().and_then(|at| stored.get(at)).filter(|it| {
+            let at = stored.binary_search_by_key(&abort.offset, |entry| entry.last_offset);
+            let own = at.ok().and_then(|at| stored.get(at)).filter(|entry| {
                 let stable = abort
                     .derived
-                    .map_or(abort.offset + 1, |it| it.last_stable_offset);
-                it.producer_id == abort.producer_id
-                    && abort.first.contains(&it.first_offset)
-                    && (0..=stable).contains(&it.last_stable_offset)
+                    .map_or(abort.offset + 1, |derived| derived.last_stable_offset);
+                entry.producer_id == abort.producer_id
+                    && abort.first.contains(&entry.first_offset)
+                    && (0..=stable).contains(&entry.last_stable_offset)
             });
             own.filter(|_| self.is_partial).copied().or(abort.derived)
         };
@@ -100,6 +100,6 @@ impl Markers {
 
 fn is_abort(walk: &BatchWalk<'_>, batch: &FileBatch) -> std::io::Result<bool> {
     let whole = walk.read_batch(batch, MARKER_BYTES)?;
-    let marker = whole.and_then(|it| EndTransactionMarker::of_batch(&it).ok()?);
-    Ok(marker.is_some_and(|it| !it.committed))
+    let marker = whole.and_then(|batch| EndTransactionMarker::of_batch(&batch).ok()?);
+    Ok(marker.is_some_and(|marker| !marker.committed))
 }

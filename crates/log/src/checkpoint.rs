@@ -31,7 +31,7 @@ pub(crate) fn encode(entries: &mut [(TopicPartition, Offset)]) -> String {
 pub(crate) fn encode_checked(entries: &[(TopicPartition, Offset)]) -> String {
     let sum = checksum(entries.iter().map(|(id, offset)| (id, offset)));
     let own = checksum_key().filter(|_| !entries.is_empty());
-    encode(&mut [entries, own.map(|it| (it, sum)).as_slice()].concat())
+    encode(&mut [entries, own.map(|key| (key, sum)).as_slice()].concat())
 }
 
 fn checksum_key() -> Option<TopicPartition> {
@@ -77,7 +77,7 @@ fn decode(text: &str) -> Option<OffsetMap> {
     }
     let is_whole = map.len() == count;
     let stored = map.remove(&checksum_key()?);
-    (is_whole && stored.is_none_or(|it| it == checksum(map.iter()))).then_some(map)
+    (is_whole && stored.is_none_or(|stored| stored == checksum(map.iter()))).then_some(map)
 }
 
 /// The last written content of each checkpoint, by file name.

@@ -73,7 +73,8 @@ impl BatchRange<'_> {
                 Ok(Some(batch)) => match (self.fault_of(&batch.header, from), after_gap) {
                     (None, _) => {
                         after_gap = (batch.header.base_offset > from).then_some((batch, from));
-                        (from, at) = (batch.header.next_offset(), batch.end());
+                        from = batch.header.next_offset();
+                        at = batch.end();
                         continue;
                     }
                     // One of the two has a wrong offset, and the gap suggests the earlier one.
@@ -103,7 +104,8 @@ impl BatchRange<'_> {
         while all.len() < MAX_CORRUPT_RANGES
             && let Some(damage) = self.first_damage()?
         {
-            (self.bytes.start, self.offsets.start) = (damage.bytes.end, damage.to);
+            self.bytes.start = damage.bytes.end;
+            self.offsets.start = damage.to;
             all.push(damage);
         }
         Ok(all)
@@ -121,9 +123,9 @@ impl BatchRange<'_> {
         let next = BatchWalk::new(self.file, last.end(), u64::MAX, 0).next();
         let to = match next.ok().flatten() {
             Some(next) => Some(next.header.base_offset)
-                .filter(|it| (gap + 1..last.header.next_offset()).contains(it)),
+                .filter(|offset| (gap + 1..last.header.next_offset()).contains(offset)),
             // Nothing bounds the end of a log that was not closed, so only a copy can tell.
-            None => Some(Offset::MAX).filter(|it| *it == self.offsets.end),
+            None => Some(Offset::MAX).filter(|end| *end == self.offsets.end),
         };
         Some(misplaced(&last, gap..to?))
     }
@@ -134,8 +136,8 @@ impl BatchRange<'_> {
             let next = walk.skip_damage().and_then(|_| walk.next());
             match next {
                 // A record's value can look like a batch too.
-                Ok(Some(it)) if self.fault_of(&it.header, from) == Some(OUT_OF_ORDER) => {}
-                Ok(Some(it)) => return Ok((it.header.base_offset, it.position)),
+                Ok(Some(batch)) if self.fault_of(&batch.header, from) == Some(OUT_OF_ORDER) => {}
+                Ok(Some(batch)) => return Ok((batch.header.base_offset, batch.position)),
                 Err(WalkError::Io(error)) => return Err(error),
                 Ok(None) | Err(_) => return Ok((self.offsets.end, self.bytes.end)),
             }
@@ -145,7 +147,9 @@ impl BatchRange<'_> {
 
 fn next_verified(walk: &mut BatchWalk<'_>) -> Result<Option<FileBatch>, WalkError> {
     let batch = walk.next()?;
-    batch.map(|it| walk.verify(&it).map(|()| it)).transpose()
+    batch
+        .map(|batch| walk.verify(&batch).map(|()| batch))
+        .transpose()
 }
 
 fn misplaced(batch: &FileBatch, offsets: Range<Offset>) -> Damage {
@@ -160,13 +164,13 @@ fn misplaced(batch: &FileBatch, offsets: Range<Offset>) -> Damage {
 /// Returns `false` if the history has another epoch for the batch.
 pub(crate) fn has_epoch_of(epochs: &LeaderEpochs, header: &BatchHeader) -> bool {
     let known = epochs.epoch_for_offset(header.last_offset());
-    known.is_none_or(|it| it == header.partition_leader_epoch)
+    known.is_none_or(|epoch| epoch == header.partition_leader_epoch)
 }
 
 /// Parses bytes as one batch, whatever its length and its magic byte say. Returns `None` if the
 /// checksum is wrong.
 pub(crate) fn read_as_one_batch(file: &File, bytes: Range<u64>) -> Option<Batch> {
-    let len = Some(bytes.end - bytes.start).filter(|it| *it <= MAX_BATCH_BYTES)?;
+    let len = Some(bytes.end - bytes.start).filter(|length| *length <= MAX_BATCH_BYTES)?;
     let mut all = BytesMut::zeroed(usize::try_from(len).ok()?);
     sys::read_up_to(file, &mut all, bytes.start).ok()?;
     let length = i32::try_from(all.len().checked_sub(LOG_OVERHEAD_BYTES)?).ok()?;
@@ -228,9 +232,9 @@ impl CorruptRange {
     /// agree with the history, the batch is wrong. Blocks.
     pub fn is_epoch_out_of_order(&self) -> bool {
         let batch = read_as_one_batch(&self.file, self.damage.bytes.clone());
-        let own = batch.map(|it| it.header().partition_leader_epoch);
-        let [before, after] =
-            [self.damage.from - 1, self.damage.to].map(|it| self.epochs.epoch_for_offset(it));
+        let own = batch.map(|batch| batch.header().partition_leader_epoch);
+        let [before, after] = [self.damage.from - 1, self.damage.to]
+            .map(|offset| self.epochs.epoch_for_offset(offset));
         // The history may lack the entry of a file's last batch.
         own.is_some() && (own < before || !self.may_resize && own > after)
     }
@@ -245,7 +249,7 @@ impl CorruptRange {
         self.own_copy_at(|own, possible| match possible.start() == possible.end() {
             true => Some(*possible.start()),
             // Between gaps, nothing else says where the batch belongs.
-            false => Some(own).filter(|it| possible.contains(it)),
+            false => Some(own).filter(|offset| possible.contains(offset)),
         })
     }
 
@@ -254,7 +258,7 @@ impl CorruptRange {
     pub fn likely_copy(&self) -> Option<Patch> {
         self.own_copy_at(|own, possible| {
             let flipped = (0..Offset::BITS).map(|bit| own ^ 1 << bit);
-            let mut fitting = flipped.filter(|it| possible.contains(it));
+            let mut fitting = flipped.filter(|offset| possible.contains(offset));
             fitting.next().filter(|_| fitting.next().is_none())
         })
     }
@@ -324,10 +328,8 @@ impl CorruptRange {
                     Fit::Foreign
                 };
             }
-            (next, records) = (
-                header.next_offset(),
-                records + i64::from(header.record_count),
-            );
+            next = header.next_offset();
+            records += i64::from(header.record_count);
             bytes.extend_from_slice(batch.head());
             bytes.extend_from_slice(batch.body());
         }
@@ -336,7 +338,7 @@ impl CorruptRange {
         let has_size = bytes.len() as u64 == size;
         // A compacted copy may lack the tombstones of values that the log still has.
         let is_complete = next == offsets.end && records == offsets.end - offsets.start;
-        if has_size && read.is_ok_and(|it| it == own.len()) && own == bytes {
+        if has_size && read.is_ok_and(|bytes| bytes == own.len()) && own == bytes {
             Fit::Same
         } else if !has_epochs {
             Fit::Foreign

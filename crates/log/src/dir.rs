@@ -151,7 +151,9 @@ impl DirShared {
         &self,
         urgency: impl FnOnce() -> Option<Urgency>,
     ) -> Result<(), LogError> {
-        if !self.reserve.is_full() || urgency().is_some_and(|it| self.reserve.has_room_for(it)) {
+        if !self.reserve.is_full()
+            || urgency().is_some_and(|urgency| self.reserve.has_room_for(urgency))
+        {
             return Ok(());
         }
         Err(LogError::DiskFull(Arc::clone(&self.path)))

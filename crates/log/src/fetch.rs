@@ -38,7 +38,7 @@ impl FileSlice {
 
     pub(crate) fn first_header(&self) -> Option<BatchHeader> {
         let first = BatchWalk::new(&self.file, self.position, u64::MAX, 0).next();
-        first.ok().flatten().map(|it| it.header)
+        first.ok().flatten().map(|batch| batch.header)
     }
 
     /// Returns the header of each batch. Blocks on the page cache or the device.
@@ -46,8 +46,11 @@ impl FileSlice {
         let end = self.position + self.len as u64;
         let mut walk = BatchWalk::new(&self.file, self.position, end, HEADER_WINDOW_BYTES);
         let batches = std::iter::from_fn(|| walk.next().transpose());
-        let headers =
-            batches.map(|batch| batch.map(|it| it.header).map_err(|e| e.in_file("segment")));
+        let headers = batches.map(|batch| {
+            batch
+                .map(|batch| batch.header)
+                .map_err(|e| e.in_file("segment"))
+        });
         headers.collect()
     }
 }

@@ -101,7 +101,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let mut loaded = load_segments(&request, &bases)?;
     let closed_at =
         (request.is_clean && request.is_recovery_point_known).then_some(request.recovery_point);
-    if request.is_strict && closed_at.is_some_and(|it| it != loaded.log_end) {
+    if request.is_strict && closed_at.is_some_and(|end| end != loaded.log_end) {
         let why = "the log does not end where it was closed";
         return Err(LogError::corrupt(&*folder, why));
     }
@@ -173,7 +173,7 @@ impl LoadedSegments {
         let has_markers = producers
             .entries()
             .values()
-            .any(|it| it.coordinator_epoch >= 0);
+            .any(|producer| producer.coordinator_epoch >= 0);
         for base in bases {
             if let Some(segment) = self.segments.at_mut(*base) {
                 segment.had_transactions = has_markers;
@@ -400,12 +400,12 @@ fn load_epochs(
     } else {
         loaded.log_end
     };
-    if stored
-        .as_ref()
-        .is_some_and(|it| epochs::is_contradicted(it, folder, &loaded.extents(), unchecked_end))
-    {
+    if stored.as_ref().is_some_and(|stored| {
+        epochs::is_contradicted(stored, folder, &loaded.extents(), unchecked_end)
+    }) {
         tracing::warn!(partition = %request.partition, "repairing a damaged leader-epoch-checkpoint from the batches");
-        (stored, changed) = (None, true);
+        stored = None;
+        changed = true;
     }
     let from = match (&stored, loaded.was_recovered) {
         (None, _) => loaded.segments.first_base(),

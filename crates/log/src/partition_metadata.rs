@@ -52,7 +52,8 @@ fn parse(bytes: &[u8]) -> Result<TopicId, &'static str> {
 pub(crate) fn repair(folder: &Path, is_known: &dyn Fn(TopicId) -> bool) {
     let known = |bytes: &[u8]| parse(bytes).ok().filter(|id| is_known(*id));
     let stored = fs::read(folder.join(FILE_NAME)).ok();
-    let Some(bytes) = stored.filter(|it| it.len() <= MAX_BYTES && known(it).is_none()) else {
+    let Some(bytes) = stored.filter(|bytes| bytes.len() <= MAX_BYTES && known(bytes).is_none())
+    else {
         return;
     };
     let with_other = |bit: usize| {

@@ -119,14 +119,14 @@ impl<'a> SnapshotProducer<'a> {
 
     /// Returns a snapshot of these producers.
     pub fn join(producers: &[Self]) -> Bytes {
-        let count: usize = producers.iter().map(|it| it.0.len()).sum();
+        let count: usize = producers.iter().map(|producer| producer.0.len()).sum();
         let mut out = BytesMut::with_capacity(CRC_END + 4 + count * ENTRY_BYTES);
         out.put_i16(VERSION);
         out.put_u32(0);
         out.put_i32(count as i32);
         producers
             .iter()
-            .for_each(|it| out.put_slice(it.0.as_flattened()));
+            .for_each(|producer| out.put_slice(producer.0.as_flattened()));
         finish(out)
     }
 
@@ -154,7 +154,7 @@ impl<'a> SnapshotProducer<'a> {
         let field = self
             .0
             .last()
-            .and_then(|it| it.get(position..)?.first_chunk());
+            .and_then(|entry| entry.get(position..)?.first_chunk());
         field.copied().map_or(-1, i64::from_be_bytes)
     }
 }

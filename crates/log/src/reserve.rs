@@ -224,7 +224,7 @@ pub(crate) fn bytes_above_after(folder: &Path, percent: u64, more: u64) -> u64 {
 pub(crate) fn usage(folder: &Path) -> Option<(u64, u64)> {
     let stat = rustix::fs::statvfs(folder)
         .ok()
-        .filter(|it| it.f_blocks > 0)?;
+        .filter(|statistics| statistics.f_blocks > 0)?;
     let used = stat.f_blocks.saturating_sub(stat.f_bfree);
     Some((
         used.checked_mul(stat.f_frsize)?,

@@ -240,10 +240,12 @@ mod tests {
     fn tiered_copies_leave_whatever_their_policy_and_timestamps() {
         let (mut config, log) = tiered(50);
         config.delete = false;
-        let future = facts(&[5, 5, 5, 5]).into_iter().map(|it| SegmentFacts {
-            largest_timestamp: i64::MAX,
-            ..it
-        });
+        let future = facts(&[5, 5, 5, 5])
+            .into_iter()
+            .map(|segment| SegmentFacts {
+                largest_timestamp: i64::MAX,
+                ..segment
+            });
         assert_eq!(plan(future.clone(), &log, &config, 550).delete, 0);
         assert_eq!(plan(future.clone(), &log, &config, 551).delete, 2);
         config.local_retention_bytes = 15;

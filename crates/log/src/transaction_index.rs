@@ -71,21 +71,21 @@ impl AbortSum {
         let sum = 0;
         let is_checked = true;
         let mut all = Self { sum, is_checked };
-        entries.iter().for_each(|it| all.add(it));
+        entries.iter().for_each(|entry| all.add(entry));
         all
     }
 
-    pub(crate) fn add(&mut self, it: &AbortedTransaction) {
+    pub(crate) fn add(&mut self, entry: &AbortedTransaction) {
         // Each step is reversible, so a change of one field always changes the sum.
         let step = |sum: u64, field: i64| {
             let mixed = (sum ^ field.cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             mixed.rotate_left(29)
         };
         let fields = [
-            it.producer_id,
-            it.first_offset,
-            it.last_offset,
-            it.last_stable_offset,
+            entry.producer_id,
+            entry.first_offset,
+            entry.last_offset,
+            entry.last_stable_offset,
         ];
         self.sum = fields.into_iter().fold(self.sum.wrapping_add(1), step);
     }

@@ -213,7 +213,8 @@ impl WriteQueue {
                 }
             }
             inner.pool.idle -= 1;
-            (inner.is_lingering, inner.pool.is_called) = (false, false);
+            inner.is_lingering = false;
+            inner.pool.is_called = false;
             now = self.clock.instant();
         }
         None
@@ -259,7 +260,8 @@ impl WriteQueue {
     pub(crate) fn cancel_writer(&self) {
         let pool = &mut self.inner.lock().pool;
         pool.writers -= 1;
-        (pool.is_called, pool.is_watching) = (false, true);
+        pool.is_called = false;
+        pool.is_watching = true;
     }
 
     /// Returns the number of logs that wait or are being written.

@@ -81,7 +81,7 @@ impl BrokerClient {
             port,
             client_id,
             tls: tls.map(Tls::Node),
-            login: login.map(|it| Login::Node(Box::new(it))),
+            login: login.map(|login| Login::Node(Box::new(login))),
             node: None,
             clock,
             last_id: AtomicI32::new(0),
@@ -96,7 +96,8 @@ impl BrokerClient {
         tls: Option<ClientTls>,
         login: Option<Arc<ClientLogin>>,
     ) -> Self {
-        (self.tls, self.login) = (tls.map(Tls::Command), login.map(Login::Command));
+        self.tls = tls.map(Tls::Command);
+        self.login = login.map(Login::Command);
         self
     }
 
@@ -174,7 +175,10 @@ impl BrokerClient {
                 None => Err(CallError::NotSent("the connection has ended".to_owned())),
             };
             match response {
-                Err(CallError::NotSent(_)) if may_retry => (may_retry, *used) = (false, None),
+                Err(CallError::NotSent(_)) if may_retry => {
+                    may_retry = false;
+                    *used = None;
+                }
                 response => return response,
             }
         }

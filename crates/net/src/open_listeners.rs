@@ -142,7 +142,7 @@ impl OpenListeners {
                 .all
                 .lock()
                 .get(&*listener.name)
-                .map(|it| (Arc::clone(&it.phases), it.stop.clone()));
+                .map(|open| (Arc::clone(&open.phases), open.stop.clone()));
             if let Some((phases, stop)) = open {
                 self.follow_sasl(listener, &phases, stop).await;
                 continue;
@@ -187,7 +187,7 @@ impl OpenListeners {
         for listener in config
             .listeners
             .iter()
-            .filter(|it| it.security_protocol.has_sasl())
+            .filter(|listener| listener.security_protocol.has_sasl())
         {
             self.sasl_context(config, &listener.name)?;
             if config.connects_through(&listener.name) {

@@ -222,7 +222,8 @@ impl Progress {
     pub(crate) fn record(&mut self, bytes: usize) {
         self.bytes += bytes;
         if self.bytes >= MIN_PROGRESS_BYTES {
-            (self.since, self.bytes) = (self.clock.instant(), 0);
+            self.since = self.clock.instant();
+            self.bytes = 0;
         }
     }
 }

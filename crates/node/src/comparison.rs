@@ -74,7 +74,7 @@ pub struct Comparison {
 impl Tally {
     fn add(&mut self, offset: Offset) {
         self.records += 1;
-        self.first_offset = Some(self.first_offset.map_or(offset, |it| it.min(offset)));
+        self.first_offset = Some(self.first_offset.map_or(offset, |first| first.min(offset)));
     }
 }
 
@@ -86,15 +86,15 @@ impl Differences {
             (self.extra, "only here"),
             (self.changed, "different here"),
         ];
-        let each = kinds.into_iter().filter_map(|(it, what)| {
-            let records = if it.records == 1 {
+        let each = kinds.into_iter().filter_map(|(tally, what)| {
+            let records = if tally.records == 1 {
                 "record is"
             } else {
                 "records are"
             };
             Some(format!(
                 "{} {records} {what}, from offset {}",
-                it.records, it.first_offset?
+                tally.records, tally.first_offset?
             ))
         });
         let limit = self.is_incomplete.then(|| {
@@ -158,7 +158,7 @@ impl Comparison {
             None => cursor.next = cursor.end,
             Some(data) => {
                 let before = cursor.next;
-                let have = data.records.as_ref().map_or(0, |it| it.len());
+                let have = data.records.as_ref().map_or(0, |records| records.len());
                 cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
                     queue.push_back(record);
                     ControlFlow::Continue(())
@@ -180,7 +180,7 @@ impl Comparison {
     pub fn skip_to(&mut self, start: Offset) {
         for (cursor, queue) in &mut self.readers {
             cursor.next = cursor.next.max(start);
-            queue.retain(|it| it.offset >= start);
+            queue.retain(|record| record.offset >= start);
         }
         self.doubted.clear();
         self.live.clear();
@@ -229,12 +229,12 @@ impl Comparison {
             match self
                 .readers
                 .each_mut()
-                .map(|it| it.1.pop_front_if(|it| it.offset == offset))
+                .map(|reader| reader.1.pop_front_if(|record| record.offset == offset))
             {
                 [Some(source), Some(copy)] if offset < self.end => self.on_both(&source, &copy),
                 [source, copy] => {
-                    source.inspect(|it| self.on_one(Side::Source, it));
-                    copy.inspect(|it| self.on_one(Side::Copy, it));
+                    source.inspect(|record| self.on_one(Side::Source, record));
+                    copy.inspect(|record| self.on_one(Side::Copy, record));
                 }
             }
         }
@@ -258,7 +258,7 @@ impl Comparison {
     fn on_one(&mut self, side: Side, record: &Record) {
         let key = self.key_of(record);
         if record.offset >= self.end {
-            key.and_then(|it| self.doubted.remove(&it));
+            key.and_then(|key| self.doubted.remove(&key));
             return;
         }
         if side == Side::Copy && self.ignores_extra {
@@ -306,7 +306,7 @@ mod tests {
     fn compare(source: &str, copy: &str, is_compacted: bool) -> [Option<Offset>; 3] {
         let offsets = 0..source.len().min(copy.len()) as Offset;
         let found = run(Comparison::new(offsets, is_compacted), source, copy).differences();
-        [found.missing, found.extra, found.changed].map(|it| it.first_offset)
+        [found.missing, found.extra, found.changed].map(|tally| tally.first_offset)
     }
 
     fn run(mut comparison: Comparison, source: &str, copy: &str) -> Comparison {
@@ -320,16 +320,19 @@ mod tests {
             }
             while let Some((side, mut offsets)) = comparison.wanted() {
                 let log = logs[side as usize];
-                let data = offsets.find(|it| log[*it as usize] != b'_').map(|offset| {
-                    let letter = log[offset as usize];
-                    let mut builder =
-                        BatchBuilder::new(Compression::None, TimestampType::CreateTime, offset);
-                    let value = letter.is_ascii_lowercase().then_some(&b"v"[..]);
-                    builder
-                        .append(1, Some(&[letter.to_ascii_lowercase()]), value, &[])
-                        .unwrap();
-                    PartitionData::default().with_records(Some(builder.build().unwrap().to_bytes()))
-                });
+                let data = offsets
+                    .find(|offset| log[*offset as usize] != b'_')
+                    .map(|offset| {
+                        let letter = log[offset as usize];
+                        let mut builder =
+                            BatchBuilder::new(Compression::None, TimestampType::CreateTime, offset);
+                        let value = letter.is_ascii_lowercase().then_some(&b"v"[..]);
+                        builder
+                            .append(1, Some(&[letter.to_ascii_lowercase()]), value, &[])
+                            .unwrap();
+                        PartitionData::default()
+                            .with_records(Some(builder.build().unwrap().to_bytes()))
+                    });
                 comparison.accept(side, data).unwrap();
             }
         }

@@ -34,8 +34,9 @@ impl Cursor {
     ) -> Result<(), BatchError> {
         let mut bytes = data.records.unwrap_or_default();
         let aborted = data.aborted_transactions.iter().flatten();
-        let mut aborted =
-            BTreeSet::from_iter(aborted.map(|it| (it.producer_id.0, it.first_offset)));
+        let mut aborted = BTreeSet::from_iter(
+            aborted.map(|transaction| (transaction.producer_id.0, transaction.first_offset)),
+        );
         while self.remaining() > 0
             && let Some(batch) = take_fetched(&mut bytes, max_decompressed_bytes)?
         {
@@ -45,7 +46,8 @@ impl Cursor {
             if header.attributes.is_control() {
                 // Compaction can leave a control batch without its marker.
                 if header.record_count > 0
-                    && EndTransactionMarker::of_batch(&batch)?.is_some_and(|it| !it.committed)
+                    && EndTransactionMarker::of_batch(&batch)?
+                        .is_some_and(|marker| !marker.committed)
                 {
                     aborted.extract_if(begun, |_| true).for_each(drop);
                 }
@@ -100,8 +102,8 @@ mod tests {
         };
         let mut seen = Vec::new();
         let data = PartitionData::default().with_records(Some(bytes.to_vec().into()));
-        cursor.read(data, 100, &mut |it| {
-            seen.push(it.offset);
+        cursor.read(data, 100, &mut |record| {
+            seen.push(record.offset);
             ControlFlow::Continue(())
         })?;
         Ok((seen, cursor.next))

@@ -39,13 +39,15 @@ pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
         | Record::BrokerRetention(_)
         | Record::BrokerDefaults(_)
         | Record::Balance(_) => false,
-        Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {
-            it.value
-                .take_if(|_| !is_encrypted && may_be_secret(&it.name));
+        Record::Config(setting) if setting.resource.kind == ConfigResourceType::Broker => {
+            setting
+                .value
+                .take_if(|_| !is_encrypted && may_be_secret(&setting.name));
             true
         }
-        Record::Import(Some(it)) => {
-            it.access
+        Record::Import(Some(import)) => {
+            import
+                .access
                 .take_if(|access| !is_encrypted && !access.0.is_empty());
             true
         }
@@ -114,7 +116,7 @@ mod tests {
         let image = Image::empty("cluster").after(&all).unwrap();
         let exported = |secret: Option<&str>| {
             let object = wrap(encode(&image, secret.is_some()), secret).unwrap();
-            assert!(!object.windows(4).any(|it| it == b"MARK"));
+            assert!(!object.windows(4).any(|window| window == b"MARK"));
             decode(&object, secret).unwrap()
         };
         assert_eq!(exported(Some("secret")), all);

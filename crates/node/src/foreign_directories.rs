@@ -43,7 +43,7 @@ pub fn check_directories(config: &BrokerConfig) -> Result<(), ForeignDirectory> 
 
 fn check(dir: &Path) -> Result<(), ForeignDirectory> {
     // Creating a directory changes its parent.
-    let Some(dir) = dir.ancestors().find(|it| it.is_dir()) else {
+    let Some(dir) = dir.ancestors().find(|ancestor| ancestor.is_dir()) else {
         return Ok(());
     };
     let Ok(properties) = fs::read(dir.join("meta.properties")) else {
@@ -70,7 +70,7 @@ fn has_posix_lock(dir: &Path) -> bool {
 fn was_closed_by_kafka(dir: &Path) -> bool {
     let marker = fs::read_to_string(dir.join(".kafka_cleanshutdown")).unwrap_or_default();
     let epoch = marker.split_once("\"brokerEpoch\":");
-    epoch.is_some_and(|(_, epoch)| epoch.starts_with(|it: char| it.is_ascii_digit()))
+    epoch.is_some_and(|(_, epoch)| epoch.starts_with(|character: char| character.is_ascii_digit()))
 }
 
 fn has_segments(dir: &Path) -> bool {
@@ -79,10 +79,10 @@ fn has_segments(dir: &Path) -> bool {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|it| it.path())
+            .map(|entry| entry.path())
     };
     let mut files = children(dir.to_owned()).flat_map(children);
-    files.any(|file| file.extension().is_some_and(|it| it == "log"))
+    files.any(|file| file.extension().is_some_and(|extension| extension == "log"))
 }
 
 #[cfg(test)]

@@ -102,13 +102,13 @@ impl Report {
     pub fn ends(&self) -> BTreeMap<String, Option<Offset>> {
         self.topics
             .iter()
-            .map(|it| (it.topic.clone(), it.source_end))
+            .map(|row| (row.topic.clone(), row.source_end))
             .collect()
     }
 
     /// Returns `true` if a topic has this state.
     pub fn has(&self, state: State) -> bool {
-        self.topics.iter().any(|it| it.state == state)
+        self.topics.iter().any(|topic| topic.state == state)
     }
 }
 

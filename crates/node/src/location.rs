@@ -22,7 +22,7 @@ pub fn current(config: &BrokerConfig) -> u32 {
     let hosts = config
         .advertised_listeners
         .iter()
-        .map(|it| &it.address.host);
+        .map(|listener| &listener.address.host);
     let hosts: std::collections::BTreeSet<_> = hosts.collect();
     let text = format!("{:?} {hosts:?} {}", config.host_name, dir.display());
     crc32c::crc32c(text.as_bytes())
@@ -36,7 +36,7 @@ pub fn has_changed(config: &BrokerConfig) -> Option<bool> {
 
 /// Returns `true` if `strandline metadata recover` has run since [`settle`].
 pub fn was_recovered(config: &BrokerConfig) -> bool {
-    fs::read_to_string(config.metadata_log_dir.join(PLACE)).is_ok_and(|it| it == RECOVERED)
+    fs::read_to_string(config.metadata_log_dir.join(PLACE)).is_ok_and(|text| text == RECOVERED)
 }
 
 /// Records that no other cluster used the bucket when the node started here. Blocks.

@@ -12,8 +12,10 @@ pub fn schema_registry(config: &BrokerConfig, clock: &Clock) -> Option<Arc<Regis
     let login = registry_login(
         ours.schema_registry_user_info
             .as_ref()
-            .map(|it| it.expose()),
-        ours.schema_registry_token.as_ref().map(|it| it.expose()),
+            .map(|secret| secret.expose()),
+        ours.schema_registry_token
+            .as_ref()
+            .map(|secret| secret.expose()),
     );
     Some(Arc::new(Registry::new(
         ours.schema_registry_url.as_ref()?,
@@ -25,8 +27,8 @@ pub fn schema_registry(config: &BrokerConfig, clock: &Clock) -> Option<Arc<Regis
 /// Prefers `USER:PASSWORD` to a token.
 pub fn registry_login(user_info: Option<&str>, token: Option<&str>) -> RegistryLogin {
     match (user_info, token) {
-        (Some(it), _) => RegistryLogin::Basic(it.to_owned()),
-        (None, Some(it)) => RegistryLogin::Token(it.to_owned()),
+        (Some(user_info), _) => RegistryLogin::Basic(user_info.to_owned()),
+        (None, Some(token)) => RegistryLogin::Token(token.to_owned()),
         (None, None) => RegistryLogin::None,
     }
 }

@@ -48,7 +48,8 @@ impl Periodic {
 
     /// Records a run. With `must_retry`, the next run is due early.
     pub fn ended(&mut self, now_ms: i64, must_retry: bool) {
-        (self.last_ms, self.must_retry) = (Some(now_ms), must_retry);
+        self.last_ms = Some(now_ms);
+        self.must_retry = must_retry;
     }
 }
 

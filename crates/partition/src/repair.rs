@@ -62,14 +62,16 @@ impl Pass {
             .full_ms
             .map_or(interval_ms / FIRST_PASS_DIVISOR, |_| interval_ms);
         if self.next.is_none() && now_ms - self.began_ms >= wait_ms {
-            (self.began_ms, self.next) = (now_ms, Some(0));
+            self.began_ms = now_ms;
+            self.next = Some(0);
         }
         self.next.is_some()
     }
 
     /// Ends the pass in progress.
     pub fn finish(&mut self) {
-        (self.full_ms, self.next) = (Some(self.began_ms), None);
+        self.full_ms = Some(self.began_ms);
+        self.next = None;
     }
 }
 
@@ -101,7 +103,8 @@ impl Allowance {
         let is_enough = self.balance >= price;
         self.wanted = if is_enough { 0.0 } else { price };
         if is_enough {
-            (self.balance, self.counted) = (self.balance - price, self.counted + price);
+            self.balance -= price;
+            self.counted += price;
         }
         is_enough
     }
@@ -120,7 +123,8 @@ mod tests {
             fees += 1.0;
             allowance.earn(fees, 1.0);
             while allowance.is_ready() && allowance.spend(7.0) {
-                (fees, spent) = (fees + 7.0, spent + 7.0);
+                fees += 7.0;
+                spent += 7.0;
             }
         }
         assert!((290.0..=300.0).contains(&spent), "{spent}");

@@ -165,7 +165,8 @@ impl<W, C: ChainHandle> Replica<W, C> {
             }
             Role::Leader(term) if leads && epoch > term.epoch => {
                 term.isr = begin_epoch(me, assignment, &self.chain, log, now_ms);
-                (term.epoch, self.last_led_epoch) = (epoch, epoch);
+                term.epoch = epoch;
+                self.last_led_epoch = epoch;
                 None
             }
             Role::Follower(following) if following.leader == leader.map(|id| (id, epoch)) => None,
@@ -385,17 +386,24 @@ impl<W, C: ChainHandle> Replica<W, C> {
 
     /// Returns `true` if this replica can be elected, or may be about to join the ISR.
     pub fn may_be_elected(&self) -> bool {
-        self.members.is_electable() || self.following().is_some_and(|it| it.has_fetched)
+        self.members.is_electable()
+            || self
+                .following()
+                .is_some_and(|following| following.has_fetched)
     }
 
     /// Returns `true` if this replica follows, and its last fetch showed that both logs match.
     pub fn is_confirmed(&self) -> bool {
-        self.following().is_some_and(|it| it.is_confirmed)
+        self.following()
+            .is_some_and(|following| following.is_confirmed)
     }
 
     /// Returns the leader's epoch if this follower may serve consumers now (F-26).
     pub fn epoch_for_consumers(&self) -> Option<LeaderEpoch> {
-        let (_, epoch) = self.following().filter(|it| it.is_confirmed)?.leader?;
+        let (_, epoch) = self
+            .following()
+            .filter(|following| following.is_confirmed)?
+            .leader?;
         (self.members.in_sync.contains(&self.members.me) && !self.damage.exists()).then_some(epoch)
     }
 

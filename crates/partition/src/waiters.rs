@@ -94,7 +94,7 @@ mod tests {
         let mut waiters = Waiters::new();
         waiters.add(Goal::Committed, 10, "request");
         waiters.add(Goal::Committed, 10, "callback");
-        assert_eq!(waiters.take(|it| *it == "request"), ["request"]);
+        assert_eq!(waiters.take(|waiter| *waiter == "request"), ["request"]);
         assert_eq!(waiters.take_reached(20, 10), ["callback"]);
     }
 }

@@ -197,7 +197,10 @@ impl Client {
         {
             encryption.note_outcome(
                 &self.address,
-                result.as_ref().ok().map(|it| it.1.peer.node_id),
+                result
+                    .as_ref()
+                    .ok()
+                    .map(|connection| connection.1.peer.node_id),
             );
         }
         match outcome {

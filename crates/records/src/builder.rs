@@ -152,10 +152,11 @@ impl BatchBuilder {
     pub(crate) fn skip_to(&mut self, offset: Offset) -> bool {
         let delta = offset
             .checked_sub(self.header.base_offset)
-            .and_then(|it| i32::try_from(it).ok());
-        let delta = delta.filter(|it| *it > self.header.last_offset_delta && offset < Offset::MAX);
+            .and_then(|delta| i32::try_from(delta).ok());
+        let delta =
+            delta.filter(|delta| *delta > self.header.last_offset_delta && offset < Offset::MAX);
         delta
-            .map(|it| self.skipped = it - self.header.record_count)
+            .map(|delta| self.skipped = delta - self.header.record_count)
             .is_some()
     }
 

@@ -26,7 +26,7 @@ pub fn take_fetched(
     if let Some(0 | 1) = bytes.get(MAGIC_AT) {
         let message = Message::take(bytes)?;
         return message
-            .map(|it| it.convert(max_decompressed_bytes))
+            .map(|message| message.convert(max_decompressed_bytes))
             .transpose();
     }
     if bytes.len() < BATCH_HEAD_BYTES {
@@ -78,7 +78,10 @@ impl Message {
     }
 
     fn parse(offset: Offset, mut body: Bytes) -> Option<Self> {
-        let magic = body.try_get_i8().ok().filter(|it| (0..=1).contains(it))?;
+        let magic = body
+            .try_get_i8()
+            .ok()
+            .filter(|magic| (0..=1).contains(magic))?;
         // Format 0 has no timestamp type.
         let attributes = body.try_get_u8().ok()? & if magic == 0 { 0b111 } else { 0b1111 };
         let timestamp = if magic == 0 {
@@ -112,16 +115,16 @@ impl Message {
         };
         let base = messages.first().ok_or(BatchError::Empty)?.offset;
         let mut builder = BatchBuilder::new(codec, kind, base);
-        for it in &messages {
-            if !builder.skip_to(it.offset) {
+        for message in &messages {
+            if !builder.skip_to(message.offset) {
                 return Err(BatchError::OldFormat("its offsets do not ascend"));
             }
             let time = if kind == TimestampType::LogAppendTime {
                 timestamp
             } else {
-                it.timestamp
+                message.timestamp
             };
-            builder.append(time, it.key.as_deref(), it.value.as_deref(), &[])?;
+            builder.append(time, message.key.as_deref(), message.value.as_deref(), &[])?;
         }
         builder.build()
     }
@@ -136,7 +139,7 @@ impl Message {
         let mut all = Vec::new();
         while !rest.is_empty() {
             let inner = Self::take(&mut rest)?
-                .filter(|it| it.attributes.compression() == Ok(Compression::None));
+                .filter(|message| message.attributes.compression() == Ok(Compression::None));
             all.push(inner.ok_or(BatchError::OldFormat(
                 "a compressed message is cut off or nested",
             ))?);
@@ -145,7 +148,7 @@ impl Message {
         if let Some(last) = all.last().filter(|_| self.magic == 1) {
             let base = self.offset.saturating_sub(last.offset);
             all.iter_mut()
-                .for_each(|it| it.offset = it.offset.saturating_add(base));
+                .for_each(|message| message.offset = message.offset.saturating_add(base));
         }
         Ok(all)
     }
@@ -186,7 +189,7 @@ mod tests {
         while let Some(batch) = take_fetched(&mut bytes, 1 << 20)? {
             batch.verify_crc()?;
             for record in records(&batch, 1 << 20)? {
-                all.push(record.map(|it| (it.offset, it.timestamp))?);
+                all.push(record.map(|record| (record.offset, record.timestamp))?);
             }
             assert_eq!(all.last().unwrap().0, batch.header().last_offset());
         }
@@ -208,7 +211,7 @@ mod tests {
         for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4] {
             let set = |magic, offsets: [Offset; 2], flags: u8| {
                 let inner = offsets
-                    .map(|it| message(it, [magic, 0], 10 + it, b"v"))
+                    .map(|offset| message(offset, [magic, 0], 10 + offset, b"v"))
                     .concat();
                 let mut packed = compress(codec, None, &inner).unwrap();
                 if (magic, codec) == (0, Compression::Lz4) {

@@ -57,10 +57,13 @@ impl Recompressor {
         let open = is_plain
             .then(|| DecompressedBatch::new(batch.clone(), MAX_DECOMPRESSED_BYTES).ok())
             .flatten();
-        let records = open.as_ref().and_then(|it| self.joining(it)).or_else(|| {
-            self.flush(out);
-            open.as_ref()?.rebased(&header)
-        });
+        let records = open
+            .as_ref()
+            .and_then(|batch| self.joining(batch))
+            .or_else(|| {
+                self.flush(out);
+                open.as_ref()?.rebased(&header)
+            });
         match records {
             Some(records) => {
                 self.records.extend_from_slice(&records);
@@ -75,7 +78,7 @@ impl Recompressor {
     pub fn flush(&mut self, out: &mut BytesMut) {
         match self.joined() {
             Some(batch) => put(&batch, out),
-            None => self.originals.iter().for_each(|it| put(it, out)),
+            None => self.originals.iter().for_each(|batch| put(batch, out)),
         }
         self.originals.clear();
         self.records.clear();
@@ -92,7 +95,7 @@ impl Recompressor {
         let header = next.batch().header();
         let fits = header.base_offset == last.next_offset() && are_alike(&first, &header);
         fits.then(|| next.rebased(&first))?
-            .filter(|it| it.len() <= room)
+            .filter(|records| records.len() <= room)
     }
 
     /// Returns `None` if the originals are better.
@@ -117,34 +120,34 @@ impl Recompressor {
             attributes: Attributes::new(codec, old.timestamp_type(), old.is_transactional(), false),
             last_offset_delta: i32::try_from(last.last_offset().wrapping_sub(first.base_offset))
                 .ok()?,
-            max_timestamp: headers.clone().map(|it| it.max_timestamp).max()?,
-            record_count: headers.map(|it| it.record_count).sum(),
+            max_timestamp: headers.clone().map(|header| header.max_timestamp).max()?,
+            record_count: headers.map(|header| header.record_count).sum(),
             ..first
         };
         if !is_alone && !old.is_transactional() {
             // A replica takes the state of the producers from the segment's snapshot.
-            (
-                header.producer_id,
-                header.producer_epoch,
-                header.base_sequence,
-            ) = (-1, -1, -1);
+            header.producer_id = -1;
+            header.producer_epoch = -1;
+            header.base_sequence = -1;
         }
         let original_bytes = self.originals.iter().map(Batch::size_in_bytes).sum();
-        Some(Batch::build(&header, body.into())).filter(|it| it.size_in_bytes() < original_bytes)
+        Some(Batch::build(&header, body.into()))
+            .filter(|batch| batch.size_in_bytes() < original_bytes)
     }
 }
 
 /// Returns `true` if one header can describe the records of both batches.
 fn are_alike(a: &BatchHeader, b: &BatchHeader) -> bool {
-    let shared = |it: &BatchHeader| {
-        let is_append_time = it.attributes.timestamp_type() == TimestampType::LogAppendTime;
+    let shared = |header: &BatchHeader| {
+        let is_append_time = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
         (
-            it.partition_leader_epoch,
-            it.attributes
+            header.partition_leader_epoch,
+            header
+                .attributes
                 .is_transactional()
-                .then_some((it.producer_id, it.producer_epoch)),
-            is_append_time.then_some(it.max_timestamp),
-            it.base_timestamp < 0,
+                .then_some((header.producer_id, header.producer_epoch)),
+            is_append_time.then_some(header.max_timestamp),
+            header.base_timestamp < 0,
         )
     };
     // Some clients decode a record's timestamp delta into 32 bits.

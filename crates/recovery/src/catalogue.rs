@@ -66,7 +66,7 @@ impl Catalogue {
 
     /// Returns the numbers of the cuts, oldest first.
     pub async fn numbers(&self) -> Result<Vec<u64>, RecoveryError> {
-        Ok(self.list_cuts(0).await?.iter().map(|it| it.0).collect())
+        Ok(self.list_cuts(0).await?.iter().map(|cut| cut.0).collect())
     }
 
     /// Reads a cut.
@@ -155,7 +155,7 @@ impl Catalogue {
             let known = previous
                 .topics
                 .get(id)
-                .map(|it| (&it.name, it.partitions.len()));
+                .map(|topic| (&topic.name, topic.partitions.len()));
             if known != Some((&topic.name, topic.partitions.len())) {
                 changed.push((
                     self.index_key(&topic.name, *id),
@@ -198,7 +198,7 @@ impl Catalogue {
 
     /// Returns the number of the newest cut, unless it is below `first`.
     pub async fn newest_from(&self, first: u64) -> Result<Option<u64>, RecoveryError> {
-        Ok(self.list_cuts(first).await?.pop().map(|it| it.0))
+        Ok(self.list_cuts(first).await?.pop().map(|cut| cut.0))
     }
 
     /// Lists the cuts from number `first` on. In a versioned bucket, each deleted cut leaves a marker
@@ -221,12 +221,17 @@ impl Catalogue {
 
     /// Returns the objects in the bucket, whether or not a cut names them.
     pub async fn list_objects(&self) -> Result<Vec<ObjectId>, RecoveryError> {
-        Ok(self.list_sizes().await?.iter().map(|it| it.0).collect())
+        Ok(self
+            .list_sizes()
+            .await?
+            .iter()
+            .map(|object| object.0)
+            .collect())
     }
 
     pub(crate) async fn list_sizes(&self) -> Result<Vec<(ObjectId, u64)>, RecoveryError> {
         let listed = self.bucket.list(&self.key("objects"), None).await?;
-        let parse = |it: &ObjectInfo| Some((self.parse_object_key(&it.key)?, it.size));
+        let parse = |object: &ObjectInfo| Some((self.parse_object_key(&object.key)?, object.size));
         Ok(listed.iter().filter_map(parse).collect())
     }
 
@@ -273,7 +278,8 @@ fn batches_of(piece: &Piece, mut bytes: Bytes) -> Option<Vec<Batch>> {
         if header.base_offset < next || header.partition_leader_epoch < epoch {
             return None;
         }
-        (next, epoch) = (header.next_offset(), header.partition_leader_epoch);
+        next = header.next_offset();
+        epoch = header.partition_leader_epoch;
         batches.push(batch);
     }
     (is_whole && next == piece.next_offset).then_some(batches)

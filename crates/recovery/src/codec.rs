@@ -35,7 +35,7 @@ impl Cut {
         out.0.put_slice(MAGIC);
         let has_epochs = self
             .logs()
-            .any(|it| it.leader_epoch.is_some() || it.is_final || it.complete_ms.is_some());
+            .any(|log| log.leader_epoch.is_some() || log.is_final || log.complete_ms.is_some());
         out.0.put_u16(if has_epochs { VERSION } else { 1 });
         out.0.put_u16(1);
         out.unsigned(self.number);
@@ -127,7 +127,12 @@ impl Writer {
     }
 
     fn log(&mut self, log: &ExportedLog, indexes: &HashMap<ObjectId, i64>) {
-        self.count(CONTENTS.iter().take_while(|it| **it != log.content).count());
+        self.count(
+            CONTENTS
+                .iter()
+                .take_while(|content| **content != log.content)
+                .count(),
+        );
         self.numbers([
             log.log_start_offset,
             log.tiered_end,

@@ -135,7 +135,11 @@ impl ExportedLog {
 
     /// Returns `true` if a piece is in one of `objects`.
     pub fn uses(&self, objects: &HashSet<ObjectId>) -> bool {
-        !objects.is_empty() && self.pieces.iter().any(|it| objects.contains(&it.object))
+        !objects.is_empty()
+            && self
+                .pieces
+                .iter()
+                .any(|piece| objects.contains(&piece.object))
     }
 
     /// Returns the size of the pieces.
@@ -210,7 +214,7 @@ impl Cut {
         let marked = self
             .objects
             .values_mut()
-            .filter(|it| objects.contains(&it.id));
+            .filter(|object| objects.contains(&object.id));
         marked.for_each(|object| object.created_ms = 0);
     }
 
@@ -246,6 +250,8 @@ impl Cut {
     }
 
     pub(crate) fn logs_mut(&mut self) -> impl Iterator<Item = &mut ExportedLog> {
-        self.topics.values_mut().flat_map(|it| &mut it.partitions)
+        self.topics
+            .values_mut()
+            .flat_map(|topic| &mut topic.partitions)
     }
 }

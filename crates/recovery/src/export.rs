@@ -156,12 +156,10 @@ impl Export {
         }
         let join = resume
             .join
-            .filter(|it| export.is_continued && may_join(*it, &export.log, facts));
+            .filter(|join| export.is_continued && may_join(*join, &export.log, facts));
         if let Some(join) = join {
-            (export.stage, export.at) = (
-                Stage::Joining(join),
-                join.from.max(export.log.first_needed()),
-            );
+            export.stage = Stage::Joining(join);
+            export.at = join.from.max(export.log.first_needed());
         }
         Ok(export)
     }
@@ -179,7 +177,8 @@ impl Export {
                     return Ok(Step::Read(self.at..end));
                 }
                 // Tiering has overtaken the export.
-                (self.log.tiered_end, self.at) = (facts.tiered_end, facts.tiered_end);
+                self.log.tiered_end = facts.tiered_end;
+                self.at = facts.tiered_end;
                 self.next(facts)
             }
             Stage::Joining(join) => {
@@ -211,7 +210,8 @@ impl Export {
                 return Err(Refusal::DELETED);
             }
         }
-        (self.at, self.log.last_epoch) = (offsets.end, epoch);
+        self.at = offsets.end;
+        self.log.last_epoch = epoch;
         Ok(())
     }
 
@@ -226,7 +226,8 @@ impl Export {
             self.begin_adding(facts);
             return true;
         }
-        (self.stage, self.log.stale_since_ms) = (Stage::Ended, Some(self.resume.since_ms));
+        self.stage = Stage::Ended;
+        self.log.stale_since_ms = Some(self.resume.since_ms);
         self.keeps_progress()
     }
 
@@ -325,7 +326,7 @@ fn goes_back(next: &ExportedLog, resume: &Resume, facts: &Facts) -> bool {
         && (exported.end > next.end_offset
             || facts
                 .resumed_epoch
-                .is_some_and(|it| it != resume.last_epoch))
+                .is_some_and(|epoch| epoch != resume.last_epoch))
 }
 
 #[cfg(test)]

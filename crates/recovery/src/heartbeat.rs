@@ -36,10 +36,10 @@ pub struct Writer {
 impl Catalogue {
     /// Replaces the heartbeat.
     pub async fn beat(&self, beat: Heartbeat) -> Result<(), RecoveryError> {
-        let writer = beat.writer.map_or_else(String::new, |it| {
+        let writer = beat.writer.map_or_else(String::new, |writer| {
             format!(
                 " {} {} {} {}",
-                it.broker_id, it.broker_epoch, it.generation, it.place
+                writer.broker_id, writer.broker_epoch, writer.generation, writer.place
             )
         });
         let text = format!(

@@ -77,17 +77,23 @@ pub fn check_update(
     objects: &BTreeMap<ObjectId, StoredObject>,
     number: u64,
 ) -> Result<(), Violation> {
-    let is_kept = |it: &&Piece| {
-        update.is_continued && update.joined_from.is_none_or(|from| it.base_offset < from)
+    let is_kept = |piece: &&Piece| {
+        update.is_continued
+            && update
+                .joined_from
+                .is_none_or(|from| piece.base_offset < from)
     };
     let kept = old.pieces.iter().rfind(is_kept);
-    check_order(kept.map_or(0, |it| it.next_offset), &update.log)?;
-    let is_own = |it: &&Piece| {
-        let end = it.position.saturating_add(it.bytes);
-        it.object.cut == number && objects.get(&it.object).is_some_and(|it| end <= it.bytes)
+    check_order(kept.map_or(0, |piece| piece.next_offset), &update.log)?;
+    let is_own = |piece: &&Piece| {
+        let end = piece.position.saturating_add(piece.bytes);
+        piece.object.cut == number
+            && objects
+                .get(&piece.object)
+                .is_some_and(|object| end <= object.bytes)
     };
-    let foreign = update.log.pieces.iter().find(|it| !is_own(it));
-    foreign.map_or(Ok(()), |it| Err(Violation::Foreign(it.offsets())))
+    let foreign = update.log.pieces.iter().find(|piece| !is_own(piece));
+    foreign.map_or(Ok(()), |piece| Err(Violation::Foreign(piece.offsets())))
 }
 
 fn check_order(mut from: Offset, log: &ExportedLog) -> Result<(), Violation> {
@@ -115,10 +121,11 @@ pub fn check_restored(
     tiered_end: Offset,
 ) -> Result<(), Violation> {
     // Only a leader that came after the export can have replaced the cut's records.
-    let cut = cut.filter(|it| log.epoch <= it.leader_epoch.max(Some(it.last_epoch)));
+    let cut =
+        cut.filter(|exported| log.epoch <= exported.leader_epoch.max(Some(exported.last_epoch)));
     let exported_end = cut
-        .and_then(|it| it.pieces.last())
-        .map_or(0, |it| it.next_offset);
+        .and_then(|exported| exported.pieces.last())
+        .map_or(0, |piece| piece.next_offset);
     let lost = log.offset..tiered_end.max(exported_end);
     lost.is_empty()
         .then_some(())

@@ -52,7 +52,8 @@ impl Joins {
         }
         let since = self.number.saturating_sub(FAN_IN.pow(generation));
         let newest = log.pieces.iter().rev();
-        let small = newest.take_while(|it| it.object.cut > since && it.bytes < SMALL_BYTES);
+        let small =
+            newest.take_while(|piece| piece.object.cut > since && piece.bytes < SMALL_BYTES);
         let from = small.skip(1).last()?.base_offset;
         Some(Join { from, generation })
     }

@@ -28,7 +28,7 @@ impl KeptCuts<'_> {
         let listed = self.0.bucket.list(&self.0.key(FOLDER), None).await?;
         let numbers = listed
             .iter()
-            .filter_map(|it| it.key.rsplit('/').next()?.parse().ok());
+            .filter_map(|object| object.key.rsplit('/').next()?.parse().ok());
         Ok(numbers.collect())
     }
 

@@ -25,7 +25,7 @@ impl ChainRange {
         let shared_end = view
             .end_offset()
             .zip(log.pieces.last())
-            .map(|(end, it)| end.min(it.next_offset));
+            .map(|(end, piece)| end.min(piece.next_offset));
         Self {
             log_start_offset: view.log_start_offset(),
             end_offset: view.end_offset(),
@@ -87,13 +87,13 @@ impl LogEnd {
         epoch_at: impl Fn(Offset) -> Option<LeaderEpoch>,
     ) -> bool {
         let last = exported.pieces.last();
-        let Some(last) = last.filter(|it| it.next_offset > tiered_end) else {
+        let Some(last) = last.filter(|piece| piece.next_offset > tiered_end) else {
             return self.is_empty && self.offset < exported.end_offset;
         };
         // Records of a later epoch than the cut's are not always newer. A still later leader may have
         // truncated them elsewhere, and committed the cut's.
         let is_other = self.offset < last.next_offset
-            || epoch_at(last.next_offset - 1).is_some_and(|it| it != exported.last_epoch);
+            || epoch_at(last.next_offset - 1).is_some_and(|epoch| epoch != exported.last_epoch);
         (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset)
             || is_other && self.epoch <= exported.leader_epoch
     }
@@ -109,20 +109,20 @@ impl Layout {
             && log
                 .pieces
                 .first()
-                .is_some_and(|it| it.base_offset <= log_start_offset)
-            && log.pieces.last().map(|it| it.next_offset) > chain.end_offset
-            && !log.pieces.iter().any(|it| is_lost(it.object));
+                .is_some_and(|piece| piece.base_offset <= log_start_offset)
+            && log.pieces.last().map(|piece| piece.next_offset) > chain.end_offset
+            && !log.pieces.iter().any(|piece| is_lost(piece.object));
         let tiered_end = chain.end_offset.filter(|_| !is_whole).unwrap_or(0);
         let covered = tiered_end.max(log_start_offset);
         let is_same_log = is_whole || !chain.has_other_records(log);
         let needed = log
             .pieces
             .iter()
-            .filter(|it| is_same_log && it.next_offset > covered);
+            .filter(|piece| is_same_log && piece.next_offset > covered);
         let resume = needed
             .clone()
             .next()
-            .map_or(log.tiered_end, |it| it.base_offset);
+            .map_or(log.tiered_end, |piece| piece.base_offset);
         let missing_in_chain = non_empty(covered..resume);
         let mut pieces = Vec::new();
         let mut next = resume;
@@ -149,7 +149,7 @@ impl Layout {
             log_start_offset,
             local_start_offset: pieces
                 .first()
-                .map_or(end_offset, |it| it.base_offset.max(tiered_end)),
+                .map_or(end_offset, |piece| piece.base_offset.max(tiered_end)),
             end_offset,
             is_damaged: missing_in_chain.is_some() || pieces.len() < needed.count(),
             pieces,
@@ -195,8 +195,11 @@ mod tests {
             end_offset: Some(40),
             shared_epoch: Some(1),
         };
-        let it = Layout::of(&log, chain, |_| false);
-        assert_eq!((it.pieces.len(), it.missing_at_end), (0, Some(40..50)));
+        let layout = Layout::of(&log, chain, |_| false);
+        assert_eq!(
+            (layout.pieces.len(), layout.missing_at_end),
+            (0, Some(40..50))
+        );
         assert_eq!(chain.end_for_kept(&log), Some(20));
         chain.shared_epoch = Some(0);
         assert_eq!(chain.end_for_kept(&log), None);

@@ -42,8 +42,9 @@ impl LivenessCheck {
             runs.iter().all(has_ended) && runs.iter().any(|run| run.modified_ms >= beat_ms);
         let running = runs.iter().filter(|run| !has_ended(run));
         let last_ms = running.map(|run| run.modified_ms).fold(beat_ms, i64::max);
-        let beat = heartbeat.and_then(|it| it.0);
-        let end_ms = last_ms.saturating_add(beat.map_or(DEFAULT_TIMEOUT_MS, |it| it.timeout_ms));
+        let beat = heartbeat.and_then(|stored| stored.0);
+        let end_ms =
+            last_ms.saturating_add(beat.map_or(DEFAULT_TIMEOUT_MS, |beat| beat.timeout_ms));
         let wait_ms = match is_stopped {
             true => 0,
             false => end_ms.saturating_sub(catalogue.store_time_ms().await?),
@@ -76,7 +77,7 @@ impl LivenessCheck {
         let has_started = pairs.any(|(now, before)| now.run != before.run && !has_ended(now));
         let heartbeat = self.catalogue.heartbeat().await?;
         Ok(if has_started || heartbeat != self.heartbeat {
-            Liveness::Alive(heartbeat.and_then(|it| it.0))
+            Liveness::Alive(heartbeat.and_then(|stored| stored.0))
         } else if has_expired {
             Liveness::Stopped
         } else {

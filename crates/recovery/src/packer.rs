@@ -105,7 +105,8 @@ impl Packer {
         };
         self.uploads
             .push_back(self.background.spawn("export records", put));
-        (self.open.random, self.bytes) = (random(), 0);
+        self.open.random = random();
+        self.bytes = 0;
     }
 
     async fn wait(&mut self, remaining: usize) -> Result<(), RecoveryError> {

@@ -66,7 +66,8 @@ impl Catalogue {
             }
         }
         let written = packer.finish().await?;
-        cut.objects.extend(written.iter().map(|it| (it.id, *it)));
+        cut.objects
+            .extend(written.iter().map(|object| (object.id, *object)));
         cut.drop_unused_objects();
         Ok(errors)
     }
@@ -78,11 +79,15 @@ pub(crate) fn select(cut: &Cut, lost: &HashSet<ObjectId>, max_bytes: u64) -> Vec
     let untiered = cut.logs().filter(|log| log.content == Content::Untiered);
     let waiting: HashSet<_> = untiered
         .flat_map(|log| &log.pieces)
-        .map(|it| it.object)
+        .map(|piece| piece.object)
         .collect();
     let mut chosen = Vec::new();
     let mut by_size = BTreeMap::<u32, Vec<_>>::new();
-    for object in cut.objects.values().filter(|it| !lost.contains(&it.id)) {
+    for object in cut
+        .objects
+        .values()
+        .filter(|object| !lost.contains(&object.id))
+    {
         let used = used.get(&object.id).copied().unwrap_or(0);
         let age_ms = cut.taken_ms.saturating_sub(object.created_ms);
         let is_sparse = match waiting.contains(&object.id) {
@@ -96,7 +101,9 @@ pub(crate) fn select(cut: &Cut, lost: &HashSet<ObjectId>, max_bytes: u64) -> Vec
             by_size.entry(level).or_default().push(*object);
         }
     }
-    let similar = by_size.into_values().filter(|it| it.len() >= FAN_IN);
+    let similar = by_size
+        .into_values()
+        .filter(|objects| objects.len() >= FAN_IN);
     let mut bytes = 0;
     let fits = |object: &StoredObject| {
         let has_room = bytes < max_bytes;

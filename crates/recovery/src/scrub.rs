@@ -90,6 +90,6 @@ mod tests {
             by_hour[hours[0] as usize] += 1;
             assert!(!is_due(&object, &(0..week), 0));
         }
-        assert!(by_hour.iter().all(|it| *it < 30), "{by_hour:?}");
+        assert!(by_hour.iter().all(|count| *count < 30), "{by_hour:?}");
     }
 }

@@ -25,15 +25,15 @@ impl Catalogue {
         before_ms: i64,
     ) -> Result<HashSet<ObjectId>, RecoveryError> {
         let mut cuts = self.list_cuts(0).await?;
-        let own = cuts.iter().find(|it| it.0 == newest.number);
-        let committed_ms = own.map_or(i64::MIN, |it| it.1.last_modified_ms);
+        let own = cuts.iter().find(|cut| cut.0 == newest.number);
+        let committed_ms = own.map_or(i64::MIN, |cut| cut.1.last_modified_ms);
         cuts.retain(|(number, _)| *number < newest.number);
         let listed: HashMap<_, _> = self.list_sizes().await?.into_iter().collect();
         let missing = newest
             .all_objects()
-            .filter(|it| listed.get(&it.id) != Some(&it.bytes));
+            .filter(|object| listed.get(&object.id) != Some(&object.bytes));
         let missing = missing.map(|object| object.id).collect();
-        let old = cuts.iter().rfind(|it| it.1.last_modified_ms <= before_ms);
+        let old = cuts.iter().rfind(|cut| cut.1.last_modified_ms <= before_ms);
         let oldest_kept = match old {
             Some((number, _)) => self.read(*number).await,
             None => return Ok(missing),
@@ -43,7 +43,7 @@ impl Catalogue {
             Err(error) if error.is_loss() => return Ok(missing),
             read => read?,
         };
-        let older = cuts.into_iter().filter(|it| it.0 < oldest_kept.number);
+        let older = cuts.into_iter().filter(|cut| cut.0 < oldest_kept.number);
         let older: Vec<_> = older.map(|(_, object)| object.key).collect();
         self.bucket.delete_many(&older).await?;
         // A rebuild that skips a damaged cut continues from an older one.
@@ -83,10 +83,11 @@ impl Catalogue {
     async fn delete_indexes(&self, newest: &Cut, committed_ms: i64) -> Result<(), RecoveryError> {
         let topics = newest.topics.iter();
         let keys: HashSet<_> = topics
-            .map(|(id, it)| self.index_key(&it.name, *id))
+            .map(|(id, topic)| self.index_key(&topic.name, *id))
             .collect();
         let mut listed = self.bucket.list(&self.key("topics"), None).await?;
-        listed.retain(|it| !keys.contains(&it.key) && it.last_modified_ms < committed_ms);
+        listed
+            .retain(|object| !keys.contains(&object.key) && object.last_modified_ms < committed_ms);
         let keys: Vec<_> = listed.into_iter().map(|object| object.key).collect();
         Ok(self.bucket.delete_many(&keys).await?)
     }

@@ -49,7 +49,8 @@ async fn advance(catalogue: &Catalogue, previous: &Cut) -> Cut {
         log.end_offset += 1;
     }
     let written = packer.finish().await.unwrap();
-    cut.objects.extend(written.iter().map(|it| (it.id, *it)));
+    cut.objects
+        .extend(written.iter().map(|object| (object.id, *object)));
     let id = ObjectId {
         cut: cut.number,
         random: 0,
@@ -90,7 +91,9 @@ async fn a_cut_survives_encoding_and_any_damage_is_detected() {
     cut.logs_mut().for_each(|log| log.stale_since_ms = Some(5));
     assert_eq!(cut.encode()[8..12], [0, 1, 0, 1]);
     let log = cut.logs_mut().last().unwrap();
-    (log.leader_epoch, log.is_final, log.complete_ms) = (Some(7), true, Some(9));
+    log.leader_epoch = Some(7);
+    log.is_final = true;
+    log.complete_ms = Some(9);
     let bytes = cut.encode().to_vec();
     assert_eq!(Cut::decode("k", &bytes).unwrap(), cut);
     for at in 0..bytes.len() {
@@ -121,7 +124,7 @@ fn the_first_format_stays_readable() {
     assert!(
         cut.topics
             .values()
-            .any(|it| it.partitions.iter().any(|log| !log.pieces.is_empty()))
+            .any(|topic| topic.partitions.iter().any(|log| !log.pieces.is_empty()))
     );
 }
 
@@ -131,7 +134,7 @@ fn the_second_format_stays_readable() {
     let cut = Cut::decode("seed", sample).unwrap();
     assert!(
         cut.logs()
-            .all(|it| it.is_final_in(7) && it.complete_ms == Some(9))
+            .all(|log| log.is_final_in(7) && log.complete_ms == Some(9))
     );
     assert_eq!(cut.encode(), &sample[..]);
 }
@@ -223,7 +226,7 @@ async fn lost_objects_are_reported() {
         .unwrap();
     let mut findings = Findings::default();
     verify_catalogues(&bucket, &mut findings).await;
-    let kinds: Vec<_> = findings.listed.iter().map(|it| it.kind).collect();
+    let kinds: Vec<_> = findings.listed.iter().map(|finding| finding.kind).collect();
     assert_eq!(kinds, [FindingKind::Missing, FindingKind::Corrupt]);
     let missing = catalogue.sweep(&cut, 0).await.unwrap();
     assert_eq!(missing, HashSet::from([ids[0]]));
@@ -268,12 +271,19 @@ fn a_layout_uses_every_record_that_continues_the_log() {
             end_offset,
             shared_epoch: None,
         };
-        let it = Layout::of(log, chain, |id| id.cut == lost);
-        let missing: Vec<_> = it.missing().map(|it| (it.start, it.end)).collect();
+        let layout = Layout::of(log, chain, |id| id.cut == lost);
+        let missing: Vec<_> = layout
+            .missing()
+            .map(|range| (range.start, range.end))
+            .collect();
         (
-            (it.log_start_offset, it.local_start_offset, it.end_offset),
+            (
+                layout.log_start_offset,
+                layout.local_start_offset,
+                layout.end_offset,
+            ),
             missing,
-            it.is_damaged,
+            layout.is_damaged,
         )
     };
     // The chain is as in the cut, further, and beyond the cut.

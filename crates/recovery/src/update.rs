@@ -52,7 +52,8 @@ impl Resume {
     /// Asks the leader for all its records, because an object of the pieces is lost. The offsets stay,
     /// so that only a complete export replaces the pieces, and a log that has gone back is noticed.
     pub fn start_over(&mut self) {
-        (self.content, self.join) = (Content::Nothing, None);
+        self.content = Content::Nothing;
+        self.join = None;
     }
 }
 
@@ -89,7 +90,7 @@ impl ExportedLog {
         let mut next = update.log;
         if update.is_continued {
             let end = update.joined_from.unwrap_or(Offset::MAX);
-            let kept = self.pieces.partition_point(|it| it.base_offset < end);
+            let kept = self.pieces.partition_point(|piece| piece.base_offset < end);
             next.pieces
                 .splice(0..0, self.pieces.iter().take(kept).copied());
             // A new leader may not know the latest log start yet.

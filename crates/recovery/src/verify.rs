@@ -30,7 +30,7 @@ pub async fn verify_chains(tier: &RemoteTier, findings: &mut Findings) {
     let logs = cut.topics.iter().flat_map(|(id, topic)| {
         (0..)
             .zip(&topic.partitions)
-            .map(move |it| (*id, &topic.name, it))
+            .map(move |partition| (*id, &topic.name, partition))
     });
     let tiered = logs.filter(|(.., (_, log))| log.tiered_end > log.log_start_offset);
     let checks = stream::iter(tiered).map(|(topic_id, name, (partition, log))| async move {
@@ -48,7 +48,7 @@ pub async fn verify_chains(tier: &RemoteTier, findings: &mut Findings) {
         let is_emptied =
             view.manifest().deleted || view.manifest().number > 0 && view.end_offset().is_none();
         let gap = Layout::of(log, ChainRange::of(&view, log), |_| false).missing_in_chain;
-        let gap = gap.filter(|it| !is_emptied && it.start < log.tiered_end)?;
+        let gap = gap.filter(|gap| !is_emptied && gap.start < log.tiered_end)?;
         let keys = PartitionKeys::new(tier.cluster_id(), topic_id, partition).ok()?;
         let why = format!(
             "the chain of {name}-{partition} lacks the offsets {} to {}, which it had at cut {}",

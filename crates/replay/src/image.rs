@@ -24,18 +24,26 @@ impl CombinedImage {
         let mut newest = self.0.lock();
         let (own, source) = parts();
         let base = match &*newest {
-            Some(it) if Arc::ptr_eq(&it.own, &own) && Arc::ptr_eq(&it.source, &source) => {
-                return Arc::clone(&it.image);
+            Some(combined)
+                if Arc::ptr_eq(&combined.own, &own) && Arc::ptr_eq(&combined.source, &source) =>
+            {
+                return Arc::clone(&combined.image);
             }
             // An empty list fits any image.
-            Some(it) => it.base.after(&[]).unwrap_or_else(|_| it.base.clone()),
+            Some(combined) => combined
+                .base
+                .after(&[])
+                .unwrap_or_else(|_| combined.base.clone()),
             None => Image::empty(own.cluster_id()),
         };
-        let image = match base.after(&own.records()).and_then(|it| it.after(&source)) {
+        let image = match base
+            .after(&own.records())
+            .and_then(|image| image.after(&source))
+        {
             Ok(image) => Arc::new(image),
             Err(error) => {
                 tracing::error!(%error, "the source's metadata conflicts with this broker's own: clients see the earlier topics and ACLs");
-                Arc::clone(newest.as_ref().map_or(&own, |it| &it.image))
+                Arc::clone(newest.as_ref().map_or(&own, |combined| &combined.image))
             }
         };
         Arc::clone(

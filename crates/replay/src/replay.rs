@@ -74,7 +74,10 @@ impl Replay {
         .await?;
         let settings = &config.settings;
         // The bucket does not say whether a source without ACLs allows everything or nothing.
-        let has_users = config.listeners.iter().any(|it| has_logins(config, it));
+        let has_users = config
+            .listeners
+            .iter()
+            .any(|listener| has_logins(config, listener));
         if has_users
             && options.rules.is_none()
             && !follower.snapshot().has_seen_acls

@@ -80,10 +80,10 @@ pub fn resume_compacted(
     earlier: Option<CleanedCopy>,
     max_lag_ms: i64,
 ) -> Resumption {
-    let is_same_copy = earlier.is_some_and(|it| {
-        it.leader == now.leader
-            && it.removed_end >= now.removed_end
-            && now.at_ms - it.at_ms <= max_lag_ms
+    let is_same_copy = earlier.is_some_and(|copy| {
+        copy.leader == now.leader
+            && copy.removed_end >= now.removed_end
+            && now.at_ms - copy.at_ms <= max_lag_ms
     });
     if local.end >= now.removed_end || is_same_copy {
         Resumption::Append

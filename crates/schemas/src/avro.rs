@@ -84,7 +84,11 @@ impl AvroSchema {
 
 fn parse(text: &str, references: &[(String, String)]) -> Result<Schema, Undecodable> {
     let mut fields = Vec::new();
-    for text in references.iter().map(|it| &*it.1).chain([text]) {
+    for text in references
+        .iter()
+        .map(|reference| &*reference.1)
+        .chain([text])
+    {
         let schema: Value = serde_json::from_str(text).map_err(Undecodable::new)?;
 
         fields.push(json!({"name": format!("f{}", fields.len()), "type": schema}));
@@ -96,7 +100,7 @@ fn parse(text: &str, references: &[(String, String)]) -> Result<Schema, Undecoda
 
 fn root(all: &Schema) -> &Schema {
     match all {
-        Schema::Record(record) => record.fields.last().map_or(all, |it| &it.schema),
+        Schema::Record(record) => record.fields.last().map_or(all, |field| &field.schema),
         _ => all,
     }
 }

@@ -48,7 +48,7 @@ impl<'a> Envelope<'a> {
             return None;
         }
         likely
-            .and_then(|it| Self::with_schema(first, it))
+            .and_then(|schema| Self::with_schema(first, schema))
             .or_else(|| Self::parse(text))
     }
 
@@ -107,8 +107,8 @@ impl ConnectSchema {
 impl Node {
     /// The JSON parser has limited the depth.
     fn of(schema: &Value) -> Option<Self> {
-        let name = |it: &str| FieldName {
-            name: it.to_owned(),
+        let name = |text: &str| FieldName {
+            name: text.to_owned(),
             aliases: Vec::new(),
         };
         let stored = match schema["type"].as_str()? {
@@ -126,7 +126,8 @@ impl Node {
                 Self::List(Self::Pair(Arc::new(vec![name("key"), name("value")]), parts).into())
             }
             "struct" => {
-                let field = |it: &Value| Some((name(it["field"].as_str()?), Self::of(it)?));
+                let field =
+                    |field: &Value| Some((name(field["field"].as_str()?), Self::of(field)?));
                 let (shape, parts) = schema["fields"]
                     .as_array()?
                     .iter()
@@ -139,7 +140,7 @@ impl Node {
         Some(
             match schema["name"]
                 .as_str()
-                .and_then(|it| Logical::of(it, &schema["parameters"]))
+                .and_then(|name| Logical::of(name, &schema["parameters"]))
             {
                 Some(logical) => Self::Logical(logical, stored.into()),
                 None => stored,
@@ -151,14 +152,18 @@ impl Node {
         match self {
             Self::Plain(scalar) => DataType::Scalar(*scalar),
             Self::Logical(logical, _) => logical.data_type(),
-            Self::List(it) => tree.nest(self, 1, |tree| DataType::List(it.data_type(tree).into())),
-            Self::Map(it) => tree.nest(self, 1, |tree| DataType::Map(it.data_type(tree).into())),
+            Self::List(element) => tree.nest(self, 1, |tree| {
+                DataType::List(element.data_type(tree).into())
+            }),
+            Self::Map(value) => {
+                tree.nest(self, 1, |tree| DataType::Map(value.data_type(tree).into()))
+            }
             Self::Pair(shape, parts) | Self::Struct(shape, parts) => {
                 tree.nest(self, parts.len(), |tree| {
                     let fields = shape.iter().zip(parts);
                     DataType::of_fields(
                         fields
-                            .map(|(it, part)| DataField::new(&it.name, part.data_type(tree)))
+                            .map(|(field, part)| DataField::new(&field.name, part.data_type(tree)))
                             .collect(),
                     )
                 })
@@ -195,13 +200,14 @@ impl Walk {
             }
             (Node::Pair(shape, parts), _) => Datum::Record(
                 Arc::clone(shape),
-                self.elements(parts, text).filter(|it| it.len() == 2)?,
+                self.elements(parts, text)
+                    .filter(|elements| elements.len() == 2)?,
             ),
             (Node::Map(value), _) => {
                 let mut entries = Vec::new();
-                for_each_field(text, |key, it| {
+                for_each_field(text, |key, entry_text| {
                     if self.spend(2 * DATUM_BYTES + key.len()).is_some() {
-                        entries.push((key.into_owned(), self.value(value, it)));
+                        entries.push((key.into_owned(), self.value(value, entry_text)));
                     }
                 })
                 .ok()?;
@@ -216,9 +222,9 @@ impl Walk {
     /// The elements have the `types` in turn.
     fn elements<'a>(&mut self, types: &[Node], text: &'a str) -> Option<Vec<Datum<'a>>> {
         let mut items = Vec::new();
-        for_each_element(text, |it| {
+        for_each_element(text, |element| {
             if self.spend(DATUM_BYTES).is_some() {
-                items.push(self.value(&types[items.len() % types.len()], it));
+                items.push(self.value(&types[items.len() % types.len()], element));
             }
         })
         .ok()?;
@@ -234,17 +240,19 @@ impl Walk {
         self.spend(record_bytes(shape))?;
         let mut values = vec![Datum::Null; parts.len()];
         let mut next = 0;
-        for_each_field(text, |name, it| {
+        for_each_field(text, |name, field_text| {
             // The converter keeps the schema's order. A search counts against the budget.
             let found = match shape.get(next) {
                 Some(field) if field.name == name => Some(next),
                 _ => self
                     .spend(shape.len())
-                    .and_then(|()| shape.iter().position(|it| it.name == name)),
+                    .and_then(|()| shape.iter().position(|field| field.name == name)),
             };
-            self.has_unknown_fields |= found.map_or(it != "null", |at| !values[at].is_null());
+            self.has_unknown_fields |=
+                found.map_or(field_text != "null", |at| !values[at].is_null());
             if let Some(at) = found {
-                (values[at], next) = (self.value(&parts[at], it), at + 1);
+                values[at] = self.value(&parts[at], field_text);
+                next = at + 1;
             }
         })
         .ok()?;

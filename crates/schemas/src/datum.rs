@@ -110,13 +110,13 @@ impl Datum<'_> {
     pub fn explained(&self) -> Self {
         let all = |items: &[Self]| items.iter().map(Self::explained).collect();
         match self {
-            Self::Logical(it) if !it.1.is_null() => it.1.clone(),
+            Self::Logical(pair) if !pair.1.is_null() => pair.1.clone(),
             Self::List(items) => Self::List(all(items)),
             Self::Record(shape, values) => Self::Record(Arc::clone(shape), all(values)),
             Self::Map(entries) => Self::Map(
                 entries
                     .iter()
-                    .map(|it| (it.0.clone(), it.1.explained()))
+                    .map(|entry| (entry.0.clone(), entry.1.explained()))
                     .collect(),
             ),
             other => other.clone(),
@@ -128,7 +128,7 @@ impl Datum<'_> {
         let Self::Logical(pair) = self else { return 0 };
         size_of_val(&**pair)
             + match &pair.1 {
-                Self::Text(it) | Self::Decimal(it) => it.len(),
+                Self::Text(text) | Self::Decimal(text) => text.len(),
                 _ => 0,
             }
     }
@@ -151,8 +151,8 @@ impl Datum<'_> {
         }
         let time = u32::try_from(seconds)
             .ok()
-            .and_then(|it| NaiveTime::from_num_seconds_from_midnight_opt(it, nanos));
-        time.map(|it| Self::Text(it.to_string()))
+            .and_then(|seconds| NaiveTime::from_num_seconds_from_midnight_opt(seconds, nanos));
+        time.map(|time| Self::Text(time.to_string()))
             .ok_or_else(|| Undecodable::new("a time of day is out of range"))
     }
 }

@@ -67,15 +67,15 @@ impl<'a> Frame<'a> {
         if record.headers.is_empty() {
             return Self::prefixed(payload);
         }
-        let header = record.headers.iter().rfind(|it| it.0 == name);
-        let Some(header) = header.and_then(|it| it.1.as_deref()) else {
+        let header = record.headers.iter().rfind(|header| header.0 == name);
+        let Some(header) = header.and_then(|header| header.1.as_deref()) else {
             return Self::of_apicurio(record, part, payload);
         };
         let (id, rest) = match header.strip_prefix(&[1]) {
             Some(rest) => rest
                 .split_first_chunk()
                 .map(|(id, rest)| (SchemaId::Guid(Uuid::from_bytes(*id)), rest))?,
-            None => Self::prefixed(header).map(|it| (it.id, it.payload))?,
+            None => Self::prefixed(header).map(|frame| (frame.id, frame.payload))?,
         };
         Some(Self {
             id,
@@ -94,7 +94,7 @@ impl<'a> Frame<'a> {
             record
                 .headers
                 .iter()
-                .rfind(|it| rest(&it.0) == Some(name.as_bytes()))?
+                .rfind(|header| rest(&header.0) == Some(name.as_bytes()))?
                 .1
                 .as_deref()
         };
@@ -111,7 +111,7 @@ impl<'a> Frame<'a> {
         let mut names = record
             .headers
             .iter()
-            .filter(|it| it.0 == "apicurio.protobuf.type");
+            .filter(|header| header.0 == "apicurio.protobuf.type");
         let name = if part == Part::Key {
             names.next()
         } else {
@@ -120,7 +120,10 @@ impl<'a> Frame<'a> {
         Some(Self {
             id,
             payload,
-            selector: Selector::Name(name.and_then(|it| it.1.as_deref()).unwrap_or_default()),
+            selector: Selector::Name(
+                name.and_then(|header| header.1.as_deref())
+                    .unwrap_or_default(),
+            ),
             is_avro_json: header(".encoding") == Some(b"JSON"),
         })
     }
@@ -146,10 +149,10 @@ pub fn without_bom(text: &[u8]) -> &[u8] {
 impl fmt::Display for SchemaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Number(it) => it.fmt(f),
-            Self::Guid(it) => it.fmt(f),
-            Self::Global(it) => write!(f, "{it} (Apicurio's globalId)"),
-            Self::Content(it) => write!(f, "{it} (Apicurio's contentId)"),
+            Self::Number(id) => id.fmt(f),
+            Self::Guid(guid) => guid.fmt(f),
+            Self::Global(id) => write!(f, "{id} (Apicurio's globalId)"),
+            Self::Content(id) => write!(f, "{id} (Apicurio's contentId)"),
         }
     }
 }

@@ -25,7 +25,7 @@ pub fn for_each_element<'v>(
     text: &'v str,
     mut visit: impl FnMut(&'v str),
 ) -> serde_json::Result<()> {
-    serde_json::Deserializer::from_str(text).deserialize_seq(Parts(|_, it| visit(it)))
+    serde_json::Deserializer::from_str(text).deserialize_seq(Parts(|_, element| visit(element)))
 }
 
 /// Returns the content of a string. `text` must be valid JSON.

@@ -63,7 +63,7 @@ impl<'a> Scope<'a> {
         }
         for part in ["allOf", "anyOf", "oneOf"]
             .iter()
-            .filter_map(|it| schema[it].as_array())
+            .filter_map(|keyword| schema[keyword].as_array())
             .flatten()
         {
             kinds.push(next.kind(part, tree));
@@ -97,14 +97,16 @@ impl<'a> Scope<'a> {
             ("array", _) => Scalar::Json,
             ("object", _) => {
                 return match (
-                    schema["properties"].as_object().filter(|it| !it.is_empty()),
+                    schema["properties"]
+                        .as_object()
+                        .filter(|properties| !properties.is_empty()),
                     &schema["additionalProperties"],
                 ) {
                     (Some(fields), _) => Some(tree.nest(schema, fields.len(), |tree| {
                         DataType::Struct(
                             fields
                                 .iter()
-                                .map(|(name, it)| DataField::new(name, inner(it, tree)))
+                                .map(|(name, property)| DataField::new(name, inner(property, tree)))
                                 .collect(),
                         )
                     })),
@@ -114,7 +116,7 @@ impl<'a> Scope<'a> {
                     // The other keywords may name the fields.
                     _ => ["$ref", "allOf", "anyOf", "oneOf"]
                         .iter()
-                        .all(|it| schema[it].is_null())
+                        .all(|keyword| schema[keyword].is_null())
                         .then_some(DataType::JSON),
                 };
             }
@@ -130,11 +132,11 @@ impl<'a> Scope<'a> {
             let exact = self
                 .documents
                 .iter()
-                .find(|it| it.0 == name || it.1["$id"] == name);
+                .find(|document| document.0 == name || document.1["$id"] == name);
             let relative = || {
                 self.documents
                     .iter()
-                    .find(|it| it.0.rsplit('/').next() == name.rsplit('/').next())
+                    .find(|document| document.0.rsplit('/').next() == name.rsplit('/').next())
             };
             self.document = &exact.or_else(relative)?.1;
         }
@@ -143,7 +145,7 @@ impl<'a> Scope<'a> {
 }
 
 fn type_names(schema: &Value) -> Vec<&str> {
-    let is_text = |it: &Value| it.is_string() || it.is_null();
+    let is_text = |value: &Value| value.is_string() || value.is_null();
     match &schema["type"] {
         Value::String(name) => vec![name],
         Value::Array(names) => names.iter().filter_map(Value::as_str).take(7).collect(),
@@ -151,7 +153,7 @@ fn type_names(schema: &Value) -> Vec<&str> {
         _ if schema["const"].is_string()
             || schema["enum"]
                 .as_array()
-                .is_some_and(|it| it.iter().all(is_text)) =>
+                .is_some_and(|symbols| symbols.iter().all(is_text)) =>
         {
             vec!["string"]
         }
@@ -173,7 +175,7 @@ fn unite(a: DataType, b: DataType) -> DataType {
         ) => DataType::Scalar(String),
         (DataType::Struct(mut fields), DataType::Struct(others)) => {
             for other in others {
-                match fields.iter_mut().find(|it| it.name == other.name) {
+                match fields.iter_mut().find(|field| field.name == other.name) {
                     Some(field) => field.kind = unite(field.kind.clone(), other.kind),
                     None => fields.push(other),
                 }

@@ -17,12 +17,12 @@ impl Serialize for Datum<'_> {
         };
         match self {
             Self::Null => out.serialize_unit(),
-            Self::Boolean(it) => it.serialize(out),
-            Self::Long(it) => it.serialize(out),
-            Self::Double(it) if it.is_finite() => it.serialize(out),
-            Self::Double(it) => it.to_string().replace("inf", "Infinity").serialize(out),
-            Self::Decimal(it) => raw(it)?.serialize(out),
-            Self::Json(it) => raw(it)?.serialize(out),
+            Self::Boolean(flag) => flag.serialize(out),
+            Self::Long(number) => number.serialize(out),
+            Self::Double(number) if number.is_finite() => number.serialize(out),
+            Self::Double(number) => number.to_string().replace("inf", "Infinity").serialize(out),
+            Self::Decimal(digits) => raw(digits)?.serialize(out),
+            Self::Json(text) => raw(text)?.serialize(out),
             Self::Date(days) => match NaiveDate::from_epoch_days(*days) {
                 Some(date) => out.collect_str(&date),
                 None => days.serialize(out),
@@ -39,13 +39,13 @@ impl Serialize for Datum<'_> {
                 )),
                 None => out.collect_str(&format_args!("{seconds} s and {nanos} ns after 1970")),
             },
-            Self::Text(it) => it.serialize(out),
-            Self::Logical(it) => it.0.serialize(out),
-            Self::Bytes(it) => BASE64_STANDARD.encode(it).serialize(out),
+            Self::Text(text) => text.serialize(out),
+            Self::Logical(pair) => pair.0.serialize(out),
+            Self::Bytes(bytes) => BASE64_STANDARD.encode(bytes).serialize(out),
             Self::List(items) => out.collect_seq(items),
-            Self::Map(entries) => out.collect_map(entries.iter().map(|it| (&it.0, &it.1))),
+            Self::Map(entries) => out.collect_map(entries.iter().map(|entry| (&entry.0, &entry.1))),
             Self::Record(shape, values) => {
-                out.collect_map(shape.iter().map(|it| &it.name).zip(values))
+                out.collect_map(shape.iter().map(|field| &field.name).zip(values))
             }
         }
     }

@@ -39,7 +39,10 @@ impl Budget {
 
 /// Returns the cost of a record without its values' content. Its JSON text repeats the names.
 pub(crate) fn record_bytes(shape: &[FieldName]) -> usize {
-    shape.iter().map(|it| DATUM_BYTES + it.name.len()).sum()
+    shape
+        .iter()
+        .map(|field| DATUM_BYTES + field.name.len())
+        .sum()
 }
 
 pub(crate) fn deeper(depth: usize) -> Result<usize, Undecodable> {

@@ -134,10 +134,10 @@ fn time(count: i64, per_second: i64) -> Datum<'static> {
 fn decimal(stored: &Datum<'_>, scale: i64) -> Option<Datum<'static>> {
     match stored {
         Datum::Bytes(unscaled) if !unscaled.is_empty() => Datum::decimal(unscaled, scale).ok(),
-        Datum::Decimal(it) => Some(Datum::Decimal(it.clone())),
+        Datum::Decimal(digits) => Some(Datum::Decimal(digits.clone())),
         // The converter has `decimal.format=numeric`.
-        Datum::Json(it) if matches!(it.as_bytes(), [b'-' | b'0'..=b'9', ..]) => {
-            Some(Datum::Decimal((*it).to_owned()))
+        Datum::Json(text) if matches!(text.as_bytes(), [b'-' | b'0'..=b'9', ..]) => {
+            Some(Datum::Decimal((*text).to_owned()))
         }
         _ => decimal(
             &Datum::Bytes(BASE64_STANDARD.decode(text(stored)?).ok()?),
@@ -148,16 +148,16 @@ fn decimal(stored: &Datum<'_>, scale: i64) -> Option<Datum<'static>> {
 
 fn integer(stored: &Datum<'_>) -> Option<i64> {
     match stored {
-        Datum::Long(it) => Some(*it),
-        Datum::Json(it) => it.parse().ok(),
+        Datum::Long(number) => Some(*number),
+        Datum::Json(text) => text.parse().ok(),
         _ => None,
     }
 }
 
 fn text(stored: &Datum<'_>) -> Option<String> {
     match stored {
-        Datum::Text(it) => Some(it.clone()),
-        Datum::Json(it) => serde_json::from_str(it).ok(),
+        Datum::Text(text) => Some(text.clone()),
+        Datum::Json(json) => serde_json::from_str(json).ok(),
         _ => None,
     }
 }

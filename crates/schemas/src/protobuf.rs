@@ -64,8 +64,8 @@ impl ProtobufSchema {
         let text = source
             .references
             .iter()
-            .find(|it| it.0 == file.name())
-            .map_or(&source.text, |it| &it.1);
+            .find(|reference| reference.0 == file.name())
+            .map_or(&source.text, |reference| &reference.1);
         Ok(Self {
             file,
             declares_entries: text.contains("map_entry") || !text.contains('{'),
@@ -96,7 +96,7 @@ impl ProtobufSchema {
             Selector::Name(name) => self
                 .file
                 .messages()
-                .find(|it| name.is_empty() || it.name().as_bytes() == name),
+                .find(|message| name.is_empty() || message.name().as_bytes() == name),
             _ => self.message(selector),
         };
         Some((message?, payload))
@@ -114,7 +114,7 @@ impl ProtobufSchema {
         for _ in 1..count {
             let child = message
                 .child_messages()
-                .filter(|it| self.declares_entries || !it.is_map_entry())
+                .filter(|child| self.declares_entries || !child.is_map_entry())
                 .nth(take_number(&mut indexes)?)?;
             message = child;
         }
@@ -124,8 +124,8 @@ impl ProtobufSchema {
 
 /// Returns the message's indexes or name, and its bytes.
 pub(crate) fn split_selector(frame: Frame<'_>) -> Option<(&[u8], &[u8])> {
-    if let Selector::Indexes(it) | Selector::Name(it) = frame.selector {
-        return Some((it, frame.payload));
+    if let Selector::Indexes(selector) | Selector::Name(selector) = frame.selector {
+        return Some((selector, frame.payload));
     }
     let mut rest = frame.payload;
     for _ in 0..take_number(&mut rest)? {

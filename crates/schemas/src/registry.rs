@@ -69,7 +69,9 @@ impl Registry {
         let mut bytes = 0;
         let subject = |part: Part| format!("{topic}-{}", part.name());
         for part in [Part::Key, Part::Value] {
-            self.with_misses(&subject(part), |it, _| it.repeated = wanted.repeated(part));
+            self.with_misses(&subject(part), |misses, _| {
+                misses.repeated = wanted.repeated(part)
+            });
         }
         for (number, id) in wanted.ids.iter().enumerate() {
             let found = match self.find(&subject(id.0), id.1, wanted.is_for_table).await {
@@ -120,7 +122,7 @@ impl Registry {
         self.cache
             .lock()
             .values_mut()
-            .for_each(|it| it.1 = i64::MIN);
+            .for_each(|entry| entry.1 = i64::MIN);
     }
 
     async fn find(
@@ -133,12 +135,14 @@ impl Registry {
         let cached = self.cache.lock().get(&key).cloned();
         let old = match cached {
             Some((found, until_ms)) if self.clock.monotonic_ms() < until_ms => return Ok(found),
-            expired => expired.and_then(|it| it.0.ok()),
+            expired => expired.and_then(|entry| entry.0.ok()),
         };
         if let SchemaId::Number(number) = id
             && old.is_none()
             && !(has_reserve
-                && self.with_misses(subject, |it, now_ms| it.has_reserve_for(number, now_ms)))
+                && self.with_misses(subject, |misses, now_ms| {
+                    misses.has_reserve_for(number, now_ms)
+                }))
             && !self.may_request(subject, number).await?
         {
             return Ok(Err(Undecodable::new(format!(
@@ -147,9 +151,11 @@ impl Registry {
         }
         let loaded = load::source(&self.http, subject, id).await;
         match (id, &loaded) {
-            (SchemaId::Number(id), Ok(_)) => self.with_misses(subject, |it, _| it.add_known(id)),
+            (SchemaId::Number(id), Ok(_)) => {
+                self.with_misses(subject, |misses, _| misses.add_known(id))
+            }
             (SchemaId::Number(id), Err(Failure::Missing)) => {
-                self.with_misses(subject, |it, now_ms| it.add_miss(id, now_ms))
+                self.with_misses(subject, |misses, now_ms| misses.add_miss(id, now_ms))
             }
             _ => {}
         }
@@ -167,11 +173,14 @@ impl Registry {
         let until_ms =
             self.clock.monotonic_ms() + if found.is_ok() { FOUND_MS } else { MISSING_MS };
         let mut cache = self.cache.lock();
-        let mut bytes: usize = cache.values().map(|it| size(&it.0)).sum();
+        let mut bytes: usize = cache.values().map(|entry| size(&entry.0)).sum();
         while bytes > MAX_CACHED_BYTES
-            && let Some(oldest) = cache.iter().min_by_key(|it| it.1.1).map(|it| it.0.clone())
+            && let Some(oldest) = cache
+                .iter()
+                .min_by_key(|entry| entry.1.1)
+                .map(|entry| entry.0.clone())
         {
-            bytes -= cache.remove(&oldest).map_or(0, |it| size(&it.0));
+            bytes -= cache.remove(&oldest).map_or(0, |entry| size(&entry.0));
         }
         cache.insert(key, (found.clone(), until_ms));
         Ok(found)
@@ -179,18 +188,21 @@ impl Registry {
 
     /// After many unknown ids, only those of the subject's versions are requested.
     async fn may_request(&self, subject: &str, id: u32) -> Result<bool, RegistryUnavailable> {
-        let (is_allowed, listed) =
-            self.with_misses(subject, |it, now_ms| (it.allows(id, now_ms), it.listed));
-        if is_allowed || listed.is_some_and(|it| self.clock.monotonic_ms() - it.1 < LISTED_MS) {
+        let (is_allowed, listed) = self.with_misses(subject, |misses, now_ms| {
+            (misses.allows(id, now_ms), misses.listed)
+        });
+        if is_allowed
+            || listed.is_some_and(|listing| self.clock.monotonic_ms() - listing.1 < LISTED_MS)
+        {
             return Ok(is_allowed);
         }
         let latest = self.learn_id(subject, "latest").await?;
         for number in listed.unwrap_or_default().0.max(latest - MAX_VERSIONS) + 1..latest {
             self.learn_id(subject, &number.to_string()).await?;
         }
-        Ok(self.with_misses(subject, |it, now_ms| {
-            it.listed = Some((latest, now_ms));
-            it.allows(id, now_ms)
+        Ok(self.with_misses(subject, |misses, now_ms| {
+            misses.listed = Some((latest, now_ms));
+            misses.allows(id, now_ms)
         }))
     }
 
@@ -198,7 +210,9 @@ impl Registry {
     async fn learn_id(&self, subject: &str, version: &str) -> Result<i64, RegistryUnavailable> {
         match load::version(&self.http, subject, version).await {
             Ok(stored) => {
-                self.with_misses(subject, |it, _| stored.id.map(|id| it.add_known(id)));
+                self.with_misses(subject, |misses, _| {
+                    stored.id.map(|id| misses.add_known(id))
+                });
                 Ok(stored.version.unwrap_or(0).clamp(0, i32::MAX.into()))
             }
             Err(Failure::Outage(error)) => Err(error),
@@ -210,7 +224,7 @@ impl Registry {
         let mut all = self.misses.lock();
         let now_ms = self.clock.monotonic_ms();
         if all.len() > MAX_SUBJECTS {
-            all.retain(|_, it| !it.is_over(now_ms));
+            all.retain(|_, misses| !misses.is_over(now_ms));
         }
         work(all.entry(subject.to_owned()).or_default(), now_ms)
     }
@@ -225,7 +239,7 @@ async fn compile(id: SchemaId, source: Source) -> Found {
 }
 
 fn size(found: &Found) -> usize {
-    ENTRY_BYTES + found.as_ref().map_or(0, |it| it.source_bytes)
+    ENTRY_BYTES + found.as_ref().map_or(0, |schema| schema.source_bytes)
 }
 
 #[cfg(test)]

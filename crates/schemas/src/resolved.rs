@@ -50,7 +50,7 @@ impl Wanted {
     pub(crate) fn repeated(&self, part: Part) -> BTreeSet<u32> {
         self.known
             .iter()
-            .filter_map(|it| match it {
+            .filter_map(|entry| match entry {
                 ((of, SchemaId::Number(id)), true) if *of == part => Some(*id),
                 _ => None,
             })
@@ -81,7 +81,7 @@ impl Resolved {
 
     /// Returns `true` if the registry was asked for the schemas of these parts.
     pub fn covers(&self, record: &Record, parts: &[Part]) -> bool {
-        ids(record, parts).all(|it| self.0.contains_key(&it))
+        ids(record, parts).all(|id| self.0.contains_key(&id))
     }
 
     /// Returns a schema, or why there is none.
@@ -97,7 +97,7 @@ impl Resolved {
     pub(crate) fn texts(&self, record: &Record, parts: &[Part]) -> Result<Texts, Wanted> {
         if self.covers(record, parts) {
             return Ok([Part::Key, Part::Value]
-                .map(|it| parts.contains(&it).then(|| self.json(record, it))?));
+                .map(|part| parts.contains(&part).then(|| self.json(record, part))?));
         }
         let mut wanted = Wanted::default();
         wanted.add(record, parts);
@@ -107,13 +107,19 @@ impl Resolved {
     /// Returns a part as one line of JSON, or `None` if it names no schema.
     pub(crate) fn json(&self, record: &Record, part: Part) -> Option<Result<String, Undecodable>> {
         let frame = Frame::of(record, part)?;
-        let decoded = self.get(part, frame.id).and_then(|it| it.decode(frame));
-        Some(decoded.and_then(|it| serde_json::to_string(&it.datum).map_err(Undecodable::new)))
+        let decoded = self
+            .get(part, frame.id)
+            .and_then(|schema| schema.decode(frame));
+        Some(
+            decoded.and_then(|decoded| {
+                serde_json::to_string(&decoded.datum).map_err(Undecodable::new)
+            }),
+        )
     }
 }
 
 fn ids(record: &Record, parts: &[Part]) -> impl Iterator<Item = (Part, SchemaId)> {
     parts
         .iter()
-        .filter_map(|it| Some((*it, Frame::of(record, *it)?.id)))
+        .filter_map(|part| Some((*part, Frame::of(record, *part)?.id)))
 }

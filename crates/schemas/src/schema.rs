@@ -54,7 +54,7 @@ impl Schema {
                     Compiled::Protobuf(schema) => schema.decode(frame),
                     Compiled::Json(_) => {
                         serde_json::from_slice::<&RawValue>(without_bom(frame.payload))
-                            .map(|it| complete(Datum::Json(it.get())))
+                            .map(|raw| complete(Datum::Json(raw.get())))
                             .map_err(Undecodable::new)
                     }
                 });
@@ -66,7 +66,7 @@ impl Schema {
     /// Returns the bytes that select one of the schema's types. Only Protobuf has several.
     pub fn selector<'a>(&self, frame: Frame<'a>) -> &'a [u8] {
         match self.compiled {
-            Compiled::Protobuf(_) => split_selector(frame).map_or(&[], |it| it.0),
+            Compiled::Protobuf(_) => split_selector(frame).map_or(&[], |split| split.0),
             _ => &[],
         }
     }

@@ -24,6 +24,11 @@ pub struct Source {
 
 impl Source {
     pub(crate) fn size_in_bytes(&self) -> usize {
-        self.text.len() + self.references.iter().map(|it| it.1.len()).sum::<usize>()
+        self.text.len()
+            + self
+                .references
+                .iter()
+                .map(|reference| reference.1.len())
+                .sum::<usize>()
     }
 }

@@ -15,11 +15,13 @@ const PROTO: &str = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'
 fn compile(format: Format, text: impl ToString, references: &[(&str, Value)]) -> Schema {
     let references = references
         .iter()
-        .map(|it| {
+        .map(|reference| {
             (
-                it.0.to_owned(),
-                it.1.as_str()
-                    .map_or_else(|| it.1.to_string(), str::to_owned),
+                reference.0.to_owned(),
+                reference
+                    .1
+                    .as_str()
+                    .map_or_else(|| reference.1.to_string(), str::to_owned),
             )
         })
         .collect();
@@ -35,8 +37,8 @@ fn compile(format: Format, text: impl ToString, references: &[(&str, Value)]) ->
 fn decode(schema: &Schema, payload: &[u8]) -> String {
     let bytes = [&[0; 5], payload].concat();
     schema.decode(Frame::prefixed(&bytes).unwrap()).map_or_else(
-        |it| it.to_string(),
-        |it| serde_json::to_string(&it.datum).unwrap(),
+        |error| error.to_string(),
+        |decoded| serde_json::to_string(&decoded.datum).unwrap(),
     )
 }
 
@@ -212,7 +214,7 @@ fn random_bytes_give_json_or_a_reason() {
         compile(Format::Protobuf, PROTO, &[]),
     ];
     proptest!(|(bytes in prop::collection::vec(prop_oneof![0..12u8, any::<u8>()], 0..20))| {
-        for text in schemas.iter().map(|it| decode(it, &bytes)) {
+        for text in schemas.iter().map(|schema| decode(schema, &bytes)) {
             prop_assert!(text.starts_with("cannot decode") || serde_json::from_str::<Value>(&text).is_ok());
         }
     });

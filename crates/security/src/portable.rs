@@ -63,24 +63,29 @@ impl PortableClient {
         if !protocol.has_tls() && !protocol.has_sasl() {
             return Ok(String::new());
         }
-        let exposed = |secret: &Option<Secret>| secret.as_ref().map(|it| it.expose().to_owned());
+        let exposed =
+            |secret: &Option<Secret>| secret.as_ref().map(|secret| secret.expose().to_owned());
         let read = protocol
             .has_tls()
             .then(|| stores::read_client(ssl))
             .transpose();
         let packed = Packed {
-            tls: read.map_err(|it| it.to_string())?.map(|read| PackedTls {
-                stores: read.map(|it| it.map(|it| (it.place, STANDARD.encode(it.contents)))),
-                passwords: [
-                    &ssl.keystore_password,
-                    &ssl.key_password,
-                    &ssl.truststore_password,
-                ]
-                .map(exposed),
-                protocols: ssl.enabled_protocols.clone(),
-                cipher_suites: ssl.cipher_suites.clone(),
-                endpoint_identification: ssl.endpoint_identification_algorithm.clone(),
-            }),
+            tls: read
+                .map_err(|error| error.to_string())?
+                .map(|read| PackedTls {
+                    stores: read.map(|store| {
+                        store.map(|store| (store.place, STANDARD.encode(store.contents)))
+                    }),
+                    passwords: [
+                        &ssl.keystore_password,
+                        &ssl.key_password,
+                        &ssl.truststore_password,
+                    ]
+                    .map(exposed),
+                    protocols: ssl.enabled_protocols.clone(),
+                    cipher_suites: ssl.cipher_suites.clone(),
+                    endpoint_identification: ssl.endpoint_identification_algorithm.clone(),
+                }),
             sasl: protocol.has_sasl().then(|| {
                 (
                     config.sasl_mechanism.clone(),
@@ -89,7 +94,7 @@ impl PortableClient {
             }),
             login,
         };
-        let text = serde_json::to_string(&packed).map_err(|it| it.to_string())?;
+        let text = serde_json::to_string(&packed).map_err(|error| error.to_string())?;
         Self::unpack(&text).map(|_| text)
     }
 
@@ -109,24 +114,27 @@ impl PortableClient {
             }
         };
         let mut config = ClientConfig::load(&Sources::default()).map_err(|_| MALFORMED)?;
-        let tls = packed.tls.map(|it| {
+        let tls = packed.tls.map(|packed_tls| {
             let ssl = &mut config.ssl;
             [
                 ssl.keystore_password,
                 ssl.key_password,
                 ssl.truststore_password,
-            ] = it.passwords.map(|it| it.map(Secret::from));
-            (ssl.enabled_protocols, ssl.cipher_suites) = (it.protocols, it.cipher_suites);
-            ssl.endpoint_identification_algorithm = it.endpoint_identification;
+            ] = packed_tls
+                .passwords
+                .map(|password| password.map(Secret::from));
+            ssl.enabled_protocols = packed_tls.protocols;
+            ssl.cipher_suites = packed_tls.cipher_suites;
+            ssl.endpoint_identification_algorithm = packed_tls.endpoint_identification;
             let decode = |(place, text): (String, String)| Store {
                 place,
                 // An empty store is rejected.
                 contents: STANDARD.decode(text).unwrap_or_default(),
             };
-            ClientTls::of(ssl, it.stores.map(|it| it.map(decode)))
+            ClientTls::of(ssl, packed_tls.stores.map(|store| store.map(decode)))
         });
         Ok(Self {
-            tls: tls.transpose().map_err(|it| it.to_string())?,
+            tls: tls.transpose().map_err(|error| error.to_string())?,
             login: packed.sasl.map(|(sasl_mechanism, jaas)| ClientConfig {
                 sasl_mechanism,
                 jaas_config: jaas.map(Secret::from),
@@ -149,7 +157,7 @@ impl PortableClient {
             return self
                 .login
                 .as_ref()
-                .map(|it| Ok((own_credential(it)?, None)))
+                .map(|config| Ok((own_credential(config)?, None)))
                 .transpose();
         };
         let login = NamedLogin::parse_all(named)?.remove(name);
@@ -168,6 +176,6 @@ impl PortableClient {
 fn own_credential(config: &ClientConfig) -> Result<Credential, String> {
     const NEEDS_ENTRY: &str = "a token endpoint, a token file and the brokers' AWS identity need an entry in the brokers' strandline.import.logins: name it with strandline.import.login";
     Some(Credential::of_client(config)?)
-        .filter(|it| !it.uses_the_host())
+        .filter(|credential| !credential.uses_the_host())
         .ok_or_else(|| NEEDS_ENTRY.to_owned())
 }

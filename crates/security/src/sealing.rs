@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn only_the_right_passphrase_opens_unchanged_data() {
         let mut sealed = seal("right", [1; 16], b"secret".to_vec()).unwrap();
-        assert!(!sealed.windows(6).any(|it| it == b"secret"));
+        assert!(!sealed.windows(6).any(|window| window == b"secret"));
         assert_eq!(unseal("right", &sealed).unwrap(), b"secret");
         assert_eq!(unseal("wrong", &sealed), None);
         sealed[17] ^= 1;

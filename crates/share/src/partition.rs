@@ -85,7 +85,10 @@ impl SharePartition {
     pub fn new(lease: Lease, progress: Progress, limits: Limits) -> Self {
         let mut records = Spans::<InFlight>::new(progress.start_offset);
         for (range, mark) in progress.marks {
-            records.update(range, |it, length| (it.mark, it.cohort) = (mark, length));
+            records.update(range, |record, length| {
+                record.mark = mark;
+                record.cohort = length;
+            });
         }
         let mut this = Self {
             limits,
@@ -106,15 +109,21 @@ impl SharePartition {
 
     /// Returns the first offset that a fetch could acquire, or `None` if the window is full.
     pub fn next_offset(&self) -> Option<Offset> {
-        let available = self.records.iter().find(|(_, it)| it.is_available());
+        let available = self
+            .records
+            .iter()
+            .find(|(_, record)| record.is_available());
         let next = available.map_or(self.records.end(), |(range, _)| range.start);
         (next < self.window_end()).then_some(next)
     }
 
     /// If the window is full and the member holds a part of it, returns when its newest lock began.
     pub fn blocked_by(&self, member: &str) -> Option<i64> {
-        let own = self.records.iter().filter(|(_, it)| it.is_held_by(member));
-        let until_ms = own.filter_map(|(_, it)| it.deadline_ms()).max()?;
+        let own = self
+            .records
+            .iter()
+            .filter(|(_, record)| record.is_held_by(member));
+        let until_ms = own.filter_map(|(_, record)| record.deadline_ms()).max()?;
         self.next_offset()
             .is_none()
             .then_some(until_ms - self.limits.lock_ms)
@@ -127,7 +136,10 @@ impl SharePartition {
 
     /// Counts a change. Saving it proves that the lease is still valid.
     pub fn touch(&mut self) -> Ticket {
-        let open = self.records.iter().find(|(_, it)| !it.mark.is_complete());
+        let open = self
+            .records
+            .iter()
+            .find(|(_, record)| !record.mark.is_complete());
         self.records
             .advance(open.map_or(self.records.end(), |(range, _)| range.start));
         self.ticket += 1;
@@ -140,7 +152,7 @@ impl SharePartition {
         progress.skipped.clone_from(&self.skipped);
         self.records
             .iter()
-            .for_each(|(range, it)| progress.push(range, it.mark));
+            .for_each(|(range, record)| progress.push(range, record.mark));
         Save {
             lease: self.lease,
             ticket: self.ticket,
@@ -152,7 +164,7 @@ impl SharePartition {
     /// Reserves available records of consecutive extents, and completes the offsets between them.
     pub fn acquire(&mut self, extents: &[Extent], demand: &mut Demand) -> Option<Acquisition> {
         let next = self.next_offset()?;
-        let first = extents.partition_point(|it| it.offsets.end <= next);
+        let first = extents.partition_point(|extent| extent.offsets.end <= next);
         let mut choice = Choice::new(demand);
         let mut used = Vec::new();
         let new = InFlight::default();
@@ -183,7 +195,8 @@ impl SharePartition {
                 .records
                 .within(offsets.start..end)
                 .chain([(unseen, &new)]);
-            let available = all.filter(|(range, it)| it.is_available() && !range.is_empty());
+            let available =
+                all.filter(|(range, record)| record.is_available() && !range.is_empty());
             if choice.offer(available, *bytes, *is_joined, &self.limits) {
                 used.push(index);
             }
@@ -195,10 +208,10 @@ impl SharePartition {
             delivery_count,
         } in &ranges
         {
-            self.records.update(offsets.clone(), |it, _| {
-                it.lock = Lock::Reserved(ticket);
+            self.records.update(offsets.clone(), |record, _| {
+                record.lock = Lock::Reserved(ticket);
                 if *delivery_count == 1 {
-                    it.cohort = offsets.end - offsets.start;
+                    record.cohort = offsets.end - offsets.start;
                 }
             });
         }
@@ -242,19 +255,19 @@ impl SharePartition {
                 skipped::complete(&mut self.skipped, range);
             }
             self.records
-                .update(range.clone(), |it, length| match verdict {
-                    Verdict::Gap => *it = InFlight::marked(Mark::Archived),
-                    Verdict::Renew => it.lock = renewed.clone(),
+                .update(range.clone(), |record, length| match verdict {
+                    Verdict::Gap => *record = InFlight::marked(Mark::Archived),
+                    Verdict::Renew => record.lock = renewed.clone(),
                     Verdict::Accept => {
-                        *it = InFlight::marked(Mark::Acknowledged);
+                        *record = InFlight::marked(Mark::Acknowledged);
                         tally.accepted += length;
                     }
                     Verdict::Release => {
-                        tally.exhausted += length * i64::from(it.release(limits));
+                        tally.exhausted += length * i64::from(record.release(limits));
                         tally.released += length;
                     }
                     Verdict::Reject => {
-                        it.give_up(limits, true);
+                        record.give_up(limits, true);
                         tally.rejected += length;
                     }
                 });
@@ -264,19 +277,20 @@ impl SharePartition {
 
     /// Releases the records of a member whose session has ended.
     pub fn release_member(&mut self, member: &str) {
-        self.tally.released += self.release(|it| it.is_held_by(member));
+        self.tally.released += self.release(|record| record.is_held_by(member));
     }
 
     /// Releases the records whose locks have expired.
     pub fn expire(&mut self, now_ms: i64) {
-        self.tally.timed_out += self.release(|it| it.deadline_ms().is_some_and(|at| at <= now_ms));
+        self.tally.timed_out +=
+            self.release(|record| record.deadline_ms().is_some_and(|at| at <= now_ms));
     }
 
     /// Returns when the next lock expires.
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.records
             .iter()
-            .filter_map(|(_, it)| it.deadline_ms())
+            .filter_map(|(_, record)| record.deadline_ms())
             .min()
     }
 
@@ -286,8 +300,8 @@ impl SharePartition {
         let from = self.records.start().max(hidden.start);
         let known = self.records.within(from..hidden.end.max(from));
         let open = known
-            .filter(|(_, it)| !it.mark.is_complete())
-            .map(|it| it.0);
+            .filter(|(_, record)| !record.mark.is_complete())
+            .map(|span| span.0);
         let open: Vec<_> = open
             .chain(std::iter::once(from.max(self.records.end())..hidden.end))
             .collect();
@@ -295,14 +309,14 @@ impl SharePartition {
         self.skip_to(hidden.end);
         let Some(first) = back.first() else { return };
         let mut records = Spans::<InFlight>::new(first.start);
-        records.update(first.start..self.records.start(), |it, _| {
-            it.mark = Mark::Archived
+        records.update(first.start..self.records.start(), |record, _| {
+            record.mark = Mark::Archived
         });
         for range in back {
-            records.update(range, |it, _| *it = InFlight::default());
+            records.update(range, |record, _| *record = InFlight::default());
         }
         for (range, known) in self.records.iter() {
-            records.update(range, |it, _| *it = known.clone());
+            records.update(range, |record, _| *record = known.clone());
         }
         self.records = records;
         self.touch();
@@ -313,7 +327,7 @@ impl SharePartition {
         let start = self.records.start();
         if log_start_offset > start {
             let known = self.records.within(start..log_start_offset);
-            let complete = known.filter(|(_, it)| it.mark.is_complete());
+            let complete = known.filter(|(_, record)| record.mark.is_complete());
             let complete: i64 = complete.map(|(range, _)| range.end - range.start).sum();
             self.tally.deleted += log_start_offset - start - complete;
             self.records.advance(log_start_offset);
@@ -323,12 +337,12 @@ impl SharePartition {
 
     /// Returns the records that wait for their dead letters, in ascending order.
     pub fn dead_letters(&self) -> impl Iterator<Item = DeadLetters> {
-        self.records.iter().filter_map(|(offsets, it)| {
-            let Mark::Archiving(delivery_count) = it.mark else {
+        self.records.iter().filter_map(|(offsets, record)| {
+            let Mark::Archiving(delivery_count) = record.mark else {
                 return None;
             };
             // The cause is not stored, so a new leader infers it.
-            let was_rejected = it.was_rejected || delivery_count < self.limits.max_deliveries;
+            let was_rejected = record.was_rejected || delivery_count < self.limits.max_deliveries;
             Some(DeadLetters {
                 offsets,
                 delivery_count,
@@ -339,7 +353,7 @@ impl SharePartition {
 
     /// Completes records whose dead letters are committed.
     pub fn on_dead_letters_written(&mut self, offsets: Range<Offset>) {
-        if self.archive(offsets, |it| matches!(it.mark, Mark::Archiving(_))) {
+        if self.archive(offsets, |record| matches!(record.mark, Mark::Archiving(_))) {
             self.touch();
         }
     }
@@ -377,7 +391,7 @@ impl SharePartition {
         let foreign = self
             .records
             .within(range.clone())
-            .find(|(_, it)| !it.is_held_by(member));
+            .find(|(_, record)| !record.is_held_by(member));
         foreign.map_or(Ok(()), |(range, _)| {
             Err(AcknowledgeError::NotHeld(range.start))
         })
@@ -386,21 +400,22 @@ impl SharePartition {
     fn end_reservation(&mut self, acquisition: &Acquisition, lock: &Lock) -> i64 {
         let mut count = 0;
         for range in &acquisition.ranges {
-            self.records.update(range.offsets.clone(), |it, length| {
-                if it.lock == Lock::Reserved(acquisition.ticket) {
-                    it.lock = lock.clone();
-                    count += length;
-                }
-            });
+            self.records
+                .update(range.offsets.clone(), |record, length| {
+                    if record.lock == Lock::Reserved(acquisition.ticket) {
+                        record.lock = lock.clone();
+                        count += length;
+                    }
+                });
         }
         count
     }
 
     fn release(&mut self, is_due: impl Fn(&InFlight) -> bool) -> i64 {
         let mut count = 0;
-        self.records.update(self.records.all(), |it, length| {
-            if is_due(it) {
-                self.tally.exhausted += length * i64::from(it.release(&self.limits));
+        self.records.update(self.records.all(), |record, length| {
+            if is_due(record) {
+                self.tally.exhausted += length * i64::from(record.release(&self.limits));
                 count += length;
             }
         });
@@ -412,9 +427,10 @@ impl SharePartition {
 
     fn archive(&mut self, offsets: Range<Offset>, is_due: impl Fn(&InFlight) -> bool) -> bool {
         let mut has_changed = false;
-        self.records.update(offsets, |it, _| {
-            if is_due(it) {
-                (*it, has_changed) = (InFlight::marked(Mark::Archived), true);
+        self.records.update(offsets, |record, _| {
+            if is_due(record) {
+                *record = InFlight::marked(Mark::Archived);
+                has_changed = true;
             }
         });
         has_changed

@@ -89,6 +89,6 @@ impl Progress {
         let skipped_end = self.skipped.iter().try_fold(0, |end, range| {
             (end <= range.start && range.start < range.end).then_some(range.end)
         });
-        end.is_some() && skipped_end.is_some_and(|it| it <= self.start_offset)
+        end.is_some() && skipped_end.is_some_and(|end| end <= self.start_offset)
     }
 }

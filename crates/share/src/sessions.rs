@@ -135,19 +135,20 @@ impl Sessions {
         if added.len().max(forgotten.len()) > MAX_PARTITIONS {
             return Err(SessionError::TooLarge);
         }
-        added.retain(|it| session.partitions.binary_search(it).is_err());
+        added.retain(|partition| session.partitions.binary_search(partition).is_err());
         if !added.is_empty() || !forgotten.is_empty() {
             added.sort_unstable();
             added.dedup();
             forgotten.sort_unstable();
             let mut all = [&*session.partitions, &added].concat();
-            all.retain(|it| forgotten.binary_search(it).is_err());
+            all.retain(|partition| forgotten.binary_search(partition).is_err());
             all.sort();
             let bytes = self.bytes - size(member, &session.partitions) + size(member, &all);
             if all.len() > MAX_PARTITIONS || bytes > MAX_BYTES {
                 return Err(SessionError::TooLarge);
             }
-            (self.bytes, session.partitions) = (bytes, all.into());
+            self.bytes = bytes;
+            session.partitions = all.into();
         }
         let turn = session.turn;
         session.turn = turn.wrapping_add(1);
@@ -170,7 +171,7 @@ impl Sessions {
         let own = self
             .by_member
             .iter()
-            .filter(|(_, it)| it.connection == connection);
+            .filter(|(_, session)| session.connection == connection);
         let members: Vec<_> = own.map(|(member, _)| member.clone()).collect();
         members.iter().for_each(|member| self.close(member));
         members

@@ -13,17 +13,19 @@ pub(crate) fn update(
     open: Vec<Range<Offset>>,
     hidden: &Range<Offset>,
 ) -> Vec<Range<Offset>> {
-    for range in open.into_iter().filter(|it| !it.is_empty()) {
+    for range in open.into_iter().filter(|range| !range.is_empty()) {
         match skipped.last_mut() {
             Some(last) if last.end >= range.start => last.end = range.end,
             _ => skipped.push(range),
         }
     }
-    let back = skipped.iter().map(|it| it.start.max(hidden.end)..it.end);
-    let back = back.filter(|it| !it.is_empty()).collect();
-    skipped.retain_mut(|it| {
-        *it = it.start.max(hidden.start)..it.end.min(hidden.end);
-        it.start < it.end
+    let back = skipped
+        .iter()
+        .map(|range| range.start.max(hidden.end)..range.end);
+    let back = back.filter(|range| !range.is_empty()).collect();
+    skipped.retain_mut(|range| {
+        *range = range.start.max(hidden.start)..range.end.min(hidden.end);
+        range.start < range.end
     });
     limit(skipped);
     back
@@ -31,12 +33,12 @@ pub(crate) fn update(
 
 /// Removes offsets that a member has accepted after they were hidden.
 pub(crate) fn complete(skipped: &mut Vec<Range<Offset>>, accepted: &Range<Offset>) {
-    let first = skipped.partition_point(|it| it.end <= accepted.start);
-    let overlapping = first..skipped.partition_point(|it| it.start < accepted.end);
+    let first = skipped.partition_point(|range| range.end <= accepted.start);
+    let overlapping = first..skipped.partition_point(|range| range.start < accepted.end);
     let rest = skipped[overlapping.clone()]
         .iter()
-        .flat_map(|it| [it.start..accepted.start, accepted.end..it.end]);
-    let rest = Vec::from_iter(rest.filter(|it| !it.is_empty()));
+        .flat_map(|range| [range.start..accepted.start, accepted.end..range.end]);
+    let rest = Vec::from_iter(rest.filter(|range| !range.is_empty()));
     skipped.splice(overlapping, rest);
     limit(skipped);
 }

@@ -120,13 +120,17 @@ mod tests {
                 let from = random.below(50);
                 let value = 1 + random.below(2);
                 let to = from + random.below(10);
-                spans.update(from as i64..to as i64, |it, _| *it = value);
+                spans.update(from as i64..to as i64, |stored, _| *stored = value);
                 array[from..to].fill(value);
                 spans.advance(step / 5);
                 let each = spans.iter().flat_map(|(run, value)| run.map(|_| *value));
                 assert!(each.eq(spans.all().map(|at| array[at as usize])));
-                assert!(array[spans.end() as usize..].iter().all(|it| *it == 0));
-                assert!(spans.runs.windows(2).all(|it| it[0].1 != it[1].1));
+                assert!(
+                    array[spans.end() as usize..]
+                        .iter()
+                        .all(|value| *value == 0)
+                );
+                assert!(spans.runs.windows(2).all(|pair| pair[0].1 != pair[1].1));
             }
         });
     }

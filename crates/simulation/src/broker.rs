@@ -90,7 +90,9 @@ impl Broker {
         self.may_lack_records |= left < self.disk.written;
         self.disk.events.push(DiskEvent::Crash);
         self.disk.truncate(left);
-        (self.image, self.replica, self.disk.append_epoch) = (None, None, None);
+        self.image = None;
+        self.replica = None;
+        self.disk.append_epoch = None;
         self.appended.clear();
     }
 
@@ -168,7 +170,7 @@ impl Broker {
             if let Some(term) = self
                 .replica
                 .as_mut()
-                .and_then(|it| it.term_since(entry.epoch))
+                .and_then(|replica| replica.term_since(entry.epoch))
             {
                 term.waiters
                     .add(Goal::Committed, offset(at + 1), (at, entry));
@@ -181,7 +183,9 @@ impl Broker {
         let written = offset(self.disk.written);
         let committed = offset(self.disk.high_watermark);
         let waiters = self.replica.as_mut().and_then(Replica::waiters);
-        waiters.map_or(Vec::new(), |it| it.take_reached(written, committed))
+        waiters.map_or(Vec::new(), |waiters| {
+            waiters.take_reached(written, committed)
+        })
     }
 
     /// Applies local retention outside a turn, as the disk watermark does in every role.

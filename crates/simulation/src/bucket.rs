@@ -98,7 +98,7 @@ impl Bucket {
             let left_bytes =
                 (self.entries.len() - end) as u64 * record_bytes + limits.untiered_bytes;
             let is_too_large =
-                u64::try_from(limits.retention_bytes).is_ok_and(|it| left_bytes >= it);
+                u64::try_from(limits.retention_bytes).is_ok_and(|limit| left_bytes >= limit);
             let is_too_old = (0..=now_ms - oldest_ms).contains(&limits.retention_ms);
             if !is_too_large && !is_too_old && end > len(limits.log_start) {
                 break;

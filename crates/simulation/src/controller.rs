@@ -73,7 +73,8 @@ impl Controller {
         let loses = may_lack_records && was_member && after_possible_loss.is_none();
         self.set(after_possible_loss);
         let (epoch, is_alive) = &mut self.image.brokers[index(id)];
-        (*epoch, *is_alive) = (*epoch + 1, true);
+        *epoch += 1;
+        *is_alive = true;
         self.ends[index(id)] = None;
         self.image.version += 1;
         if self.image.partition.leader == Some(id) {

@@ -56,8 +56,8 @@ impl Catalogue {
         let end = offset(broker.disk.high_watermark);
         let mut resume = self.newest.resume(0);
         let joined = self.newest.pieces.iter().rev().nth(1 + random.below(8));
-        resume.join = joined.map(|it| Join {
-            from: it.base_offset,
+        resume.join = joined.map(|piece| Join {
+            from: piece.base_offset,
             generation: 1,
         });
         self.attempt = (end >= term.isr.start_offset()).then(|| Attempt {
@@ -85,7 +85,7 @@ impl Catalogue {
             if let Some(term) = broker
                 .replica
                 .as_mut()
-                .and_then(|it| it.term_since(attempt.epoch))
+                .and_then(|replica| replica.term_since(attempt.epoch))
             {
                 term.tiering.in_cut = if is_complete {
                     attempt.offsets
@@ -201,7 +201,7 @@ impl Catalogue {
         for piece in &layout.pieces {
             for (at, entry) in (len(piece.base_offset)..).zip(&self.contents[&piece.object]) {
                 // After an unclean election, the chain can have other records than the cut.
-                if at == all.len() && all.last().is_none_or(|it| it.epoch <= entry.epoch) {
+                if at == all.len() && all.last().is_none_or(|last| last.epoch <= entry.epoch) {
                     all.push(*entry);
                 }
             }
@@ -213,17 +213,18 @@ impl Catalogue {
     pub(crate) fn restore(&self, leader: &mut Disk, bucket: &Bucket) {
         let end = |disk: &Disk| LogEnd {
             offset: offset(disk.written),
-            epoch: disk.log[..disk.written].last().map(|it| it.epoch),
+            epoch: disk.log[..disk.written].last().map(|entry| entry.epoch),
             is_empty: disk.local_start >= disk.written,
         };
         let tiered_end = offset(bucket.entries.len());
-        let epoch_at = |at| leader.log.get(len(at)).map(|it| it.epoch);
+        let epoch_at = |at| leader.log.get(len(at)).map(|entry| entry.epoch);
         if end(leader).is_before(&self.newest, tiered_end, epoch_at) {
             leader.restart_after(&bucket.entries);
             for entry in self.records(bucket).into_iter().skip(bucket.entries.len()) {
                 leader.push(entry);
             }
-            (leader.written, leader.high_watermark) = (leader.log.len(), leader.log.len());
+            leader.written = leader.log.len();
+            leader.high_watermark = leader.log.len();
             leader.flush();
         }
         invariants::check_restored(end(leader), Some(&self.newest), tiered_end).unwrap();
@@ -241,7 +242,9 @@ fn facts(broker: &mut Broker, epoch: LeaderEpoch, resume: &Resume) -> Facts {
         log_start: offset(disk.log_start),
         local_start: offset(disk.local_start),
         tiered_end: replica.last_known_tiered_end(),
-        resumed_epoch: resumed.and_then(|at| disk.log.get(at)).map(|it| it.epoch),
+        resumed_epoch: resumed
+            .and_then(|at| disk.log.get(at))
+            .map(|entry| entry.epoch),
         ..Facts::default()
     }
 }

@@ -66,7 +66,7 @@ impl Disk {
 
     /// Seals the active segment if it has records below `end`.
     pub(crate) fn roll_below(&mut self, end: usize) {
-        if self.segment_ends.last().map_or(0, |it| *it) < end.min(self.log.len()) {
+        if self.segment_ends.last().map_or(0, |last_end| *last_end) < end.min(self.log.len()) {
             self.segment_ends.push(self.log.len());
         }
     }
@@ -88,15 +88,18 @@ impl Disk {
         if self.log != tiered {
             self.events.push(DiskEvent::Recreate(tiered.to_vec()));
         }
-        (self.log, self.segment_ends) = (tiered.to_vec(), vec![tiered.len()]);
-        (self.log_start, self.local_start) = (0, tiered.len());
-        (self.written, self.synced, self.high_watermark) =
-            (tiered.len(), tiered.len(), tiered.len());
+        self.log = tiered.to_vec();
+        self.segment_ends = vec![tiered.len()];
+        self.log_start = 0;
+        self.local_start = tiered.len();
+        self.written = tiered.len();
+        self.synced = tiered.len();
+        self.high_watermark = tiered.len();
     }
 
     pub(crate) fn truncate(&mut self, end: usize) {
         self.log.truncate(end);
-        self.segment_ends.retain(|it| *it <= end);
+        self.segment_ends.retain(|segment_end| *segment_end <= end);
         self.events.push(DiskEvent::Truncate(end));
         for at in [
             &mut self.written,

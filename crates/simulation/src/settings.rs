@@ -49,7 +49,8 @@ impl Topic {
         let record_bytes = [1 << 10, 1 << 20, 16 << 20][random.below(3)];
         let mut settings = default_settings();
         if random.chance(25) {
-            (settings.is_cheap, settings.retention_ms) = (random.chance(50), -1);
+            settings.is_cheap = random.chance(50);
+            settings.retention_ms = -1;
             settings.retention_bytes = 20 * record_bytes as i64;
         }
         Self {

@@ -64,7 +64,7 @@ impl Turn {
         let state = self.snapshot(broker, storage);
         let Some((step, turn)) = state
             .as_ref()
-            .and_then(|it| plan::next_step(it, storage.now))
+            .and_then(|state| plan::next_step(state, storage.now))
         else {
             let has_more = self.turn.has_uploaded;
             return Some(Outcome::Done { has_more });
@@ -74,7 +74,8 @@ impl Turn {
         {
             self.check_cut(upload, state, storage);
         }
-        (self.step, self.turn) = (Some(step), turn);
+        self.step = Some(step);
+        self.turn = turn;
         None
     }
 
@@ -84,7 +85,10 @@ impl Turn {
         let must_wait = storage.topic.has_transactions
             && !pressures.is_above_watermark
             && pressures.next_cut_by_ms > Some(storage.now.monotonic_ms);
-        if let Some((end, _)) = storage.cut_end.filter(|it| must_wait && self.epoch >= it.1) {
+        if let Some((end, _)) = storage
+            .cut_end
+            .filter(|cut| must_wait && self.epoch >= cut.1)
+        {
             assert!(
                 len(upload.limit) <= end,
                 "{upload:?} passes the cut, which ends at {end}"
@@ -108,7 +112,7 @@ impl Turn {
             }
             Step::Expire(limits) => {
                 let record_bytes = storage.topic.record_bytes;
-                let expire = |it: &mut Bucket| it.expire(limits, record_bytes, now_ms);
+                let expire = |bucket: &mut Bucket| bucket.expire(limits, record_bytes, now_ms);
                 storage
                     .bucket
                     .commit(&self.chain, self.epoch, expire)
@@ -206,15 +210,15 @@ impl Turn {
                 needs_cuts: topic.has_transactions,
                 transactions_end: offset(disk.log.len()),
             },
-            chain: self.chain.cached.get().map(|it| ChainState {
-                log_start: offset(it.log_start),
-                end: (it.end > it.log_start).then(|| offset(it.end)),
-                oldest_timestamp: it.oldest_ms,
-                bytes: bytes(it.end - it.log_start),
-                lacking_bytes: bytes(disk.log.len().saturating_sub(it.end)),
-                has_pending_deletes: it.deletes_due_ms.is_some(),
-                has_due_deletes: it.deletes_due_ms.is_some_and(|ms| ms <= now.wall_ms),
-                has_deleted_due: it.deletes_due_ms <= Some(deleted_by_ms),
+            chain: self.chain.cached.get().map(|cached| ChainState {
+                log_start: offset(cached.log_start),
+                end: (cached.end > cached.log_start).then(|| offset(cached.end)),
+                oldest_timestamp: cached.oldest_ms,
+                bytes: bytes(cached.end - cached.log_start),
+                lacking_bytes: bytes(disk.log.len().saturating_sub(cached.end)),
+                has_pending_deletes: cached.deletes_due_ms.is_some(),
+                has_due_deletes: cached.deletes_due_ms.is_some_and(|ms| ms <= now.wall_ms),
+                has_deleted_due: cached.deletes_due_ms <= Some(deleted_by_ms),
                 was_taken_over: false,
             }),
             turn: self.turn,

@@ -90,7 +90,7 @@ impl Worker {
         };
         let has_failed = jobs.failure(self.kind).is_some();
         let is_halted = jobs.is_halted(self.kind);
-        let is_marked = self.barred.is_some_and(|it| it.0 == broker.roles);
+        let is_marked = self.barred.is_some_and(|bar| bar.0 == broker.roles);
         assert_eq!(
             has_failed || is_halted,
             is_marked,
@@ -101,7 +101,7 @@ impl Worker {
             Kind::Tiering => has_failed || Turn::is_due(broker, storage),
             Kind::Listing => broker
                 .term()
-                .is_some_and(|it| it.tiering.sweep_stage == SweepStage::Listing),
+                .is_some_and(|term| term.tiering.sweep_stage == SweepStage::Listing),
             _ => random.chance(20),
         }
     }

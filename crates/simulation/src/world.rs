@@ -239,7 +239,7 @@ impl World {
         let broker = &self.brokers[at];
         if broker
             .term()
-            .is_some_and(|it| it.epoch() == self.controller.image.leader_epoch)
+            .is_some_and(|term| term.epoch() == self.controller.image.leader_epoch)
         {
             self.catalogue.capture(at, broker, &mut self.random);
         }
@@ -292,7 +292,8 @@ impl World {
         self.workers[at] = Worker::all();
         let broker = &mut self.brokers[at];
         let loses = self.controller.register(broker.id, broker.may_lack_records);
-        (broker.is_running, broker.may_lack_records) = (true, false);
+        broker.is_running = true;
+        broker.may_lack_records = false;
         broker.epoch = self.controller.image.brokers[at].0;
         if loses {
             self.continue_after_loss(at);

@@ -67,7 +67,8 @@ impl LatencyCounts {
             if rank <= count {
                 return lower + (upper - lower) * rank / count.max(1.0);
             }
-            (rank, lower) = (rank - count, upper);
+            rank -= count;
+            lower = upper;
         }
         lower
     }

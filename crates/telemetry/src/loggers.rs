@@ -61,7 +61,8 @@ pub enum LoggerError {
 
 pub(crate) fn register(initial: String, install: Install) {
     let mut state = STATE.lock();
-    (state.initial, state.install) = (initial, Some(install));
+    state.initial = initial;
+    state.install = Some(install);
 }
 
 /// Returns the loggers and their effective levels.
@@ -124,7 +125,10 @@ impl State {
             let (name, level) = directive
                 .split_once('=')
                 .unwrap_or((ROOT_LOGGER, directive));
-            if let Some((level, _)) = LEVELS.iter().find(|it| it.1.eq_ignore_ascii_case(level)) {
+            if let Some((level, _)) = LEVELS
+                .iter()
+                .find(|known| known.1.eq_ignore_ascii_case(level))
+            {
                 levels.insert(name.to_owned(), level);
             }
         }

@@ -50,30 +50,37 @@ impl History {
     }
 
     /// Adds the next record.
-    pub fn feed(&mut self, id: &str, it: &Transaction) {
+    pub fn feed(&mut self, id: &str, transaction: &Transaction) {
         let new = || (id.to_owned(), false, Vec::new());
-        let (_, is_prepared, all) = self.producers.entry(it.producer.id).or_insert_with(new);
-        let was_prepared = std::mem::replace(is_prepared, it.state.is_prepared());
-        let is_complete = it.state.is_complete();
+        let (_, is_prepared, all) = self
+            .producers
+            .entry(transaction.producer.id)
+            .or_insert_with(new);
+        let was_prepared = std::mem::replace(is_prepared, transaction.state.is_prepared());
+        let is_complete = transaction.state.is_complete();
         if is_complete && was_prepared {
             let last = all.last_mut().filter(|last| last.ended_ms == i64::MAX);
             last.into_iter()
-                .for_each(|last| last.ended_ms = it.last_update_ms);
+                .for_each(|last| last.ended_ms = transaction.last_update_ms);
             return;
         }
-        let partitions: Vec<_> = it.partitions.intersection(&self.wanted).cloned().collect();
-        if is_complete || it.state.is_prepared() && !partitions.is_empty() {
+        let partitions: Vec<_> = transaction
+            .partitions
+            .intersection(&self.wanted)
+            .cloned()
+            .collect();
+        if is_complete || transaction.state.is_prepared() && !partitions.is_empty() {
             all.push(Decided {
-                epoch: it.producer.epoch,
-                has_own_epoch: it.client_version.bumps_epoch(),
+                epoch: transaction.producer.epoch,
+                has_own_epoch: transaction.client_version.bumps_epoch(),
                 is_commit: matches!(
-                    it.state,
+                    transaction.state,
                     TransactionState::PrepareCommit | TransactionState::CompleteCommit
                 ),
-                start_ms: it.start_ms,
-                decided_ms: it.last_update_ms,
+                start_ms: transaction.start_ms,
+                decided_ms: transaction.last_update_ms,
                 ended_ms: if is_complete {
-                    it.last_update_ms
+                    transaction.last_update_ms
                 } else {
                     i64::MAX
                 },
@@ -89,13 +96,14 @@ impl History {
         names: &'a [TopicPartition],
         since_ms: i64,
     ) -> impl Iterator<Item = &'a str> {
-        let is_listed =
-            move |it: &Decided| it.is_commit && it.decided_ms >= since_ms && it.includes(names);
+        let is_listed = move |decided: &Decided| {
+            decided.is_commit && decided.decided_ms >= since_ms && decided.includes(names)
+        };
         let listed = self
             .producers
             .values()
-            .filter(move |it| it.2.iter().any(is_listed));
-        listed.map(|it| it.0.as_str())
+            .filter(move |producer| producer.2.iter().any(is_listed));
+        listed.map(|producer| producer.0.as_str())
     }
 
     /// Returns the outcome of a transaction that is open in a partition, which has had these names.
@@ -103,26 +111,27 @@ impl History {
     pub fn outcome(&self, names: &[TopicPartition], open: &OpenTransaction) -> Option<Outcome> {
         let ended_ms = open.unfinished_ms.max(open.later_marker_ms.unwrap_or(0));
         let all = self.producers.get(&open.producer_id)?.2.iter();
-        let candidates = all.filter(|it| {
+        let candidates = all.filter(|decided| {
             // Fencing raises the epoch too.
-            let is_raised = it.epoch.checked_sub(1) == Some(open.epoch);
-            let has_epoch = match it.has_own_epoch {
+            let is_raised = decided.epoch.checked_sub(1) == Some(open.epoch);
+            let has_epoch = match decided.has_own_epoch {
                 true => is_raised,
-                false => it.epoch == open.epoch || is_raised && !it.is_commit,
+                false => decided.epoch == open.epoch || is_raised && !decided.is_commit,
             };
             // `ended_ms` is from other brokers' clocks. The producer's own marker is better evidence.
-            let ended_ms = match open.previous_marker_ms.is_some() && it.has_partitions {
+            let ended_ms = match open.previous_marker_ms.is_some() && decided.has_partitions {
                 true => ended_ms.saturating_sub(Self::MAX_SKEW_MS),
                 false => ended_ms,
             };
             has_epoch
-                && (it.has_own_epoch
-                    || it.ended_ms >= ended_ms && Some(it.decided_ms) > open.previous_marker_ms)
-                && (!it.has_partitions || it.includes(names))
+                && (decided.has_own_epoch
+                    || decided.ended_ms >= ended_ms
+                        && Some(decided.decided_ms) > open.previous_marker_ms)
+                && (!decided.has_partitions || decided.includes(names))
         });
         let found = self.choose(&candidates.collect::<Vec<_>>(), open);
-        Some(found.map_or(Outcome::Forgotten, |it| {
-            if it.is_commit {
+        Some(found.map_or(Outcome::Forgotten, |decided| {
+            if decided.is_commit {
                 Outcome::Committed
             } else {
                 Outcome::Aborted
@@ -141,21 +150,25 @@ impl History {
         let known_ms = marker_ms.unwrap_or(0).max(open.unfinished_ms);
         // Otherwise the right one may be gone.
         let is_whole = self.whole_since_ms <= known_ms || first.start_ms <= known_ms;
-        let agree = candidates.iter().all(|it| it.is_commit == first.is_commit);
+        let agree = candidates
+            .iter()
+            .all(|candidate| candidate.is_commit == first.is_commit);
         if first.has_own_epoch || is_whole && (marker_ms.is_some() || agree) {
             return Some(first);
         }
         // The client's timestamp counts only if it looks like the time of the write.
         let written = candidates
             .iter()
-            .find(|it| it.decided_ms >= open.written_ms)?;
+            .find(|candidate| candidate.decided_ms >= open.written_ms)?;
         (is_whole && written.start_ms.saturating_sub(open.written_ms) <= 1_000).then_some(written)
     }
 }
 
 impl Decided {
     fn includes(&self, names: &[TopicPartition]) -> bool {
-        self.partitions.iter().any(|it| names.contains(it))
+        self.partitions
+            .iter()
+            .any(|partition| names.contains(partition))
     }
 }
 
@@ -174,17 +187,21 @@ mod tests {
     fn history(commits: &[bool], version: TransactionVersion) -> History {
         let mut history = History::of([partition()].into());
         for (n, is_commit) in (0..).zip(commits) {
-            let mut it = Transaction::unused(7, 1_000, 100 * i64::from(n) + 60);
-            it.producer.epoch = if version.bumps_epoch() { n + 1 } else { 0 };
-            (it.start_ms, it.client_version) = (it.last_update_ms - 50, version);
-            it.partitions.insert(partition());
-            it.state = if *is_commit {
+            let mut transaction = Transaction::unused(7, 1_000, 100 * i64::from(n) + 60);
+            transaction.producer.epoch = if version.bumps_epoch() { n + 1 } else { 0 };
+            transaction.start_ms = transaction.last_update_ms - 50;
+            transaction.client_version = version;
+            transaction.partitions.insert(partition());
+            transaction.state = if *is_commit {
                 TransactionState::PrepareCommit
             } else {
                 TransactionState::PrepareAbort
             };
-            history.feed("app", &it);
-            history.feed("app", &crate::decide::complete(&it, it.last_update_ms + 10));
+            history.feed("app", &transaction);
+            history.feed(
+                "app",
+                &crate::decide::complete(&transaction, transaction.last_update_ms + 10),
+            );
         }
         history
     }
@@ -206,9 +223,10 @@ mod tests {
     #[test]
     fn other_clocks_do_not_overrule_the_previous_marker() {
         let mixed = history(&[true, false, true], TransactionVersion::V0);
-        let ahead: fn(&mut OpenTransaction) = |it| {
-            it.previous_marker_ms = Some(65);
-            (it.unfinished_ms, it.later_marker_ms) = (200, Some(210));
+        let ahead: fn(&mut OpenTransaction) = |open| {
+            open.previous_marker_ms = Some(65);
+            open.unfinished_ms = 200;
+            open.later_marker_ms = Some(210);
         };
         assert_eq!(outcome(&mixed, ahead), Some(Outcome::Aborted));
     }
@@ -217,21 +235,21 @@ mod tests {
     fn an_outcome_needs_evidence_that_singles_out_the_transaction() {
         use Outcome::{Aborted, Committed, Forgotten};
         let mut mixed = history(&[true, false, true], TransactionVersion::V0);
-        let after_first: fn(&mut OpenTransaction) = |it| it.previous_marker_ms = Some(65);
+        let after_first: fn(&mut OpenTransaction) = |open| open.previous_marker_ms = Some(65);
         assert_eq!(outcome(&mixed, |_| {}), Some(Forgotten));
         assert_eq!(outcome(&mixed, after_first), Some(Aborted));
         assert_eq!(
-            outcome(&mixed, |it| it.later_marker_ms = Some(165)),
+            outcome(&mixed, |open| open.later_marker_ms = Some(165)),
             Some(Aborted)
         );
-        assert_eq!(outcome(&mixed, |it| it.written_ms = 105), Some(Aborted));
+        assert_eq!(outcome(&mixed, |open| open.written_ms = 105), Some(Aborted));
         assert_eq!(
-            outcome(&mixed, |it| it.unfinished_ms = 171),
+            outcome(&mixed, |open| open.unfinished_ms = 171),
             Some(Committed)
         );
-        assert_eq!(outcome(&mixed, |it| it.producer_id = 8), None);
+        assert_eq!(outcome(&mixed, |open| open.producer_id = 8), None);
         let own_epochs = history(&[true, false, true], TransactionVersion::V2);
-        assert_eq!(outcome(&own_epochs, |it| it.epoch = 1), Some(Aborted));
+        assert_eq!(outcome(&own_epochs, |open| open.epoch = 1), Some(Aborted));
         assert!(mixed.committed_since(&[partition()], 260).eq(["app"]));
         assert_eq!(mixed.committed_since(&[partition()], 261).count(), 0);
         // Compaction may have removed a transaction that came after this marker.

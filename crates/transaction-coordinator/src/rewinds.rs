@@ -21,24 +21,32 @@ pub struct Rewinds {
 impl Rewinds {
     /// Returns `true` if the coordinator's own partition may have lost later states of the producer. Its
     /// epochs may then be in use, so it needs another producer id.
-    pub(crate) fn is_outdated(&self, own: Option<&TopicPartition>, it: &Transaction) -> bool {
+    pub(crate) fn is_outdated(
+        &self,
+        own: Option<&TopicPartition>,
+        transaction: &Transaction,
+    ) -> bool {
         own.and_then(|own| self.stamps.get(own))
-            .is_some_and(|stamp| *stamp > it.seen_rewind)
+            .is_some_and(|stamp| *stamp > transaction.seen_rewind)
     }
 
     /// Returns `true` if the transaction is undecided, and may have lost records.
-    pub(crate) fn must_abort(&self, own: Option<&TopicPartition>, it: &Transaction) -> bool {
+    pub(crate) fn must_abort(
+        &self,
+        own: Option<&TopicPartition>,
+        transaction: &Transaction,
+    ) -> bool {
         let is_rewound = |partition| {
             let was_renamed = |(stamp, deleted_ms): &(i64, i64)| {
-                *stamp > it.seen_rewind && it.start_ms <= *deleted_ms
+                *stamp > transaction.seen_rewind && transaction.start_ms <= *deleted_ms
             };
             self.stamps
                 .get(partition)
-                .is_some_and(|stamp| *stamp > it.seen_rewind)
+                .is_some_and(|stamp| *stamp > transaction.seen_rewind)
                 || self.renamed.get(partition).is_some_and(was_renamed)
         };
-        it.state == TransactionState::Ongoing
-            && it.seen_rewind < self.last_stamp
-            && (self.is_outdated(own, it) || it.partitions.iter().any(is_rewound))
+        transaction.state == TransactionState::Ongoing
+            && transaction.seen_rewind < self.last_stamp
+            && (self.is_outdated(own, transaction) || transaction.partitions.iter().any(is_rewound))
     }
 }

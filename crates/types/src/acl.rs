@@ -132,7 +132,11 @@ impl Operations {
 
     /// Returns the set of these operations.
     pub fn of(operations: &[AclOperation]) -> Self {
-        Self(operations.iter().fold(0, |bits, it| bits | 1 << it.id()))
+        Self(
+            operations
+                .iter()
+                .fold(0, |bits, operation| bits | 1 << operation.id()),
+        )
     }
 
     /// Returns `true` if the set contains the operation.

@@ -80,7 +80,7 @@ impl DataType {
             Self::Scalar(_) => 1,
             Self::List(element) => element.columns(),
             Self::Map(value) => 1 + value.columns(),
-            Self::Struct(fields) => fields.iter().map(|it| it.kind.columns()).sum(),
+            Self::Struct(fields) => fields.iter().map(|field| field.kind.columns()).sum(),
         }
     }
 }

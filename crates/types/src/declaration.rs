@@ -44,7 +44,7 @@ impl<'a> Parser<'a> {
         loop {
             let start = *self;
             let name = self.name()?;
-            if fields.iter().any(|it| it.name == name) {
+            if fields.iter().any(|field| field.name == name) {
                 return Err(start.expected("a name that is not declared yet"));
             }
             self.take(':');

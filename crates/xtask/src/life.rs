@@ -7,7 +7,9 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     install_tools(&["--life"])?;
     let mut life = python_tool("python");
     life.env("PYTHONPATH", "tests/lib:tests/stories");
-    let wants_help = arguments.iter().any(|it| it == "--help" || it == "-h");
+    let wants_help = arguments
+        .iter()
+        .any(|argument| argument == "--help" || argument == "-h");
     if std::env::var_os("STRANDLINE_BIN").is_none() && !wants_help {
         step("optimised build", || Profile::Release.build())?;
         life.env("STRANDLINE_BIN", Profile::Release.binary("strandline"));

@@ -88,7 +88,7 @@ pub(crate) struct Decompressor(Option<(Decoder<'static>, u32)>);
 impl Decompressor {
     /// Returns the number of responses in the stream.
     pub(crate) fn position(&self) -> u32 {
-        self.0.as_ref().map_or(0, |it| it.1)
+        self.0.as_ref().map_or(0, |stream| stream.1)
     }
 
     /// An error ends the stream.

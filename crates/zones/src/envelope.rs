@@ -79,8 +79,12 @@ impl Envelope {
                 | flag(self.key.is_some(), SEALED),
         ];
         head.put_u32(self.plain_bytes);
-        head.extend(self.stream_position.iter().flat_map(|it| it.to_be_bytes()));
-        head.extend(self.key.iter().flat_map(|it| it.0));
+        head.extend(
+            self.stream_position
+                .iter()
+                .flat_map(|position| position.to_be_bytes()),
+        );
+        head.extend(self.key.iter().flat_map(|key| key.0));
         let payload = match self.content {
             Content::Inline(payload) => payload,
             Content::Parcels(pieces) => {

@@ -53,7 +53,7 @@ mod tests {
     #[test]
     fn only_three_failures_in_a_row_stop_the_parcels() {
         let mut failures = Failures::default();
-        let stops = [1, 1, 0, 1, 1, 1, 1].map(|it| u8::from(failures.add(it == 1)));
+        let stops = [1, 1, 0, 1, 1, 1, 1].map(|outcome| u8::from(failures.add(outcome == 1)));
         assert_eq!(stops, [0, 0, 0, 0, 0, 1, 0]);
     }
 

@@ -68,7 +68,7 @@ impl Inbox {
                 let result: Result<_, TransferError> = receive.await;
                 parcels.note(
                     "download",
-                    result.as_ref().map(|it| it.1),
+                    result.as_ref().map(|received| received.1),
                     &mut self.failures,
                 );
                 self.needs_bytes = result.is_err();

@@ -44,7 +44,7 @@ pub(crate) fn unpack(
         (key, _) => {
             let mut joined = pieces.concat();
             drop(pieces);
-            key.iter().try_for_each(|it| it.open(&mut joined))?;
+            key.iter().try_for_each(|key| key.open(&mut joined))?;
             joined.into()
         }
     };

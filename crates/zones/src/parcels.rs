@@ -138,15 +138,18 @@ impl Parcels {
         }
         let gathered = self
             .rounds
-            .gather(turn.0, payload.clone(), |it| self.ship(it));
+            .gather(turn.0, payload.clone(), |responses| self.ship(responses));
         let (shipment, index) = gathered.await;
         let Some(pieces) = shipment.pieces.get(index) else {
             return envelope;
         };
-        let is_needed = |id: &Uuid| pieces.iter().any(|it| it.parcel == *id);
-        let uploads = shipment.uploads.iter().filter(|it| is_needed(&it.0));
-        let uploads = Vec::from_iter(uploads.map(|it| it.1.clone()));
-        if join_all(uploads).await.iter().all(|it| *it) {
+        let is_needed = |id: &Uuid| pieces.iter().any(|piece| piece.parcel == *id);
+        let uploads = shipment
+            .uploads
+            .iter()
+            .filter(|upload| is_needed(&upload.0));
+        let uploads = Vec::from_iter(uploads.map(|upload| upload.1.clone()));
+        if join_all(uploads).await.iter().all(|is_stored| *is_stored) {
             envelope.content = Content::Parcels(pieces.clone());
         }
         envelope
@@ -169,7 +172,7 @@ impl Parcels {
             self.switch.metrics.bytes.inc_by(bytes as u64);
         }
         let failures = &mut self.upload_failures.lock();
-        self.note("upload", result.as_ref().map(|it| it.1), failures);
+        self.note("upload", result.as_ref().map(|outcome| outcome.1), failures);
         result.is_ok()
     }
 
@@ -192,8 +195,8 @@ impl Parcels {
         leader: BrokerId,
         pieces: &[Piece],
     ) -> Result<(Vec<Bytes>, bool), TransferError> {
-        let reads = Vec::from_iter(pieces.iter().map(|it| self.store.get(leader, *it)));
-        let bytes = pieces.iter().map(|it| it.len as usize).sum();
+        let reads = Vec::from_iter(pieces.iter().map(|piece| self.store.get(leader, *piece)));
+        let bytes = pieces.iter().map(|piece| piece.len as usize).sum();
         self.in_time(bytes, try_join_all(reads)).await
     }
 

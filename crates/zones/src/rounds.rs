@@ -95,7 +95,7 @@ impl<T> Rounds<T> {
         let now = self.clock.instant();
         let is_lagging = state.lagging.remove(&follower);
         state.expected.insert(follower);
-        if let Some(round) = state.last.upgrade().filter(|it| it.admit(follower)) {
+        if let Some(round) = state.last.upgrade().filter(|round| round.admit(follower)) {
             return Ok(round);
         }
         if now < state.due_at && state.is_used && !is_lagging {
@@ -110,7 +110,8 @@ impl<T> Rounds<T> {
             }),
             result: OnceLock::new(),
         });
-        (state.due_at, state.last) = (now + INTERVAL, Arc::downgrade(&round));
+        state.due_at = now + INTERVAL;
+        state.last = Arc::downgrade(&round);
         state.is_used = false;
         self.has_begun.notify_waiters();
         Ok(round)
@@ -127,21 +128,23 @@ impl<T> Rounds<T> {
         self.state.lock().is_used = true;
         let round = Arc::clone(&turn.round);
         let mut index = None;
-        round.gathering.send_modify(|it| {
-            index = (!it.is_closed).then_some(it.responses.len());
-            it.responses.extend(index.map(|_| response.clone()));
+        round.gathering.send_modify(|gathering| {
+            index = (!gathering.is_closed).then_some(gathering.responses.len());
+            gathering.responses.extend(index.map(|_| response.clone()));
         });
         drop(turn);
         let Some(index) = index else {
             return (Arc::new(close(vec![response])), 0);
         };
         let mut changes = round.gathering.subscribe();
-        let is_complete = changes.wait_for(|it| it.missing.is_empty() || it.is_closed);
+        let is_complete =
+            changes.wait_for(|gathering| gathering.missing.is_empty() || gathering.is_closed);
         drop(self.clock.timeout_at(round.closes_at, is_complete).await);
         let result = round.result.get_or_init(|| {
             let mut responses = Vec::new();
-            round.gathering.send_modify(|it| {
-                (responses, it.is_closed) = (std::mem::take(&mut it.responses), true);
+            round.gathering.send_modify(|gathering| {
+                responses = std::mem::take(&mut gathering.responses);
+                gathering.is_closed = true;
             });
             Arc::new(close(responses))
         });
@@ -151,9 +154,9 @@ impl<T> Rounds<T> {
 
 impl<T> Round<T> {
     fn admit(&self, follower: BrokerId) -> bool {
-        self.gathering.send_if_modified(|it| {
-            let is_admitted = !it.is_closed && it.joined.insert(follower);
-            it.missing.extend(is_admitted.then_some(follower));
+        self.gathering.send_if_modified(|gathering| {
+            let is_admitted = !gathering.is_closed && gathering.joined.insert(follower);
+            gathering.missing.extend(is_admitted.then_some(follower));
             is_admitted
         })
     }
@@ -167,7 +170,7 @@ impl<T> Turn<T> {
 
 impl<T> Drop for Turn<T> {
     fn drop(&mut self) {
-        let leave = |it: &mut Gathering| it.missing.remove(&self.follower);
+        let leave = |gathering: &mut Gathering| gathering.missing.remove(&self.follower);
         self.round.gathering.send_if_modified(leave);
     }
 }
@@ -185,7 +188,9 @@ mod tests {
     ) -> (u128, usize) {
         rounds.clock.sleep(Duration::from_millis(after_ms)).await;
         let turn = rounds.turn(BrokerId(id)).await;
-        let (count, _) = rounds.gather(turn, Bytes::new(), |it| it.len()).await;
+        let (count, _) = rounds
+            .gather(turn, Bytes::new(), |responses| responses.len())
+            .await;
         (rounds.clock.since(began).as_millis(), *count)
     }
 
@@ -216,7 +221,9 @@ mod tests {
         let began = rounds.clock.instant();
         let slow = rounds.turn(BrokerId(2)).await;
         assert_eq!(fetch(rounds, 1, 0, began).await, (50, 1));
-        let alone = rounds.gather(slow, Bytes::new(), |it| it.len() + 10).await;
+        let alone = rounds
+            .gather(slow, Bytes::new(), |responses| responses.len() + 10)
+            .await;
         assert_eq!((*alone.0, alone.1), (11, 0));
         let cancelled = async { drop(rounds.turn(BrokerId(2)).await) };
         let (first, ()) = tokio::join!(fetch(rounds, 1, 0, began), cancelled);

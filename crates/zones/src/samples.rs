@@ -19,7 +19,7 @@ impl Samples {
 
     /// Returns a sample's size before and after compression.
     pub(crate) fn measure(sample: &[u8]) -> (usize, usize) {
-        let packed = zstd::bulk::compress(sample, 1).map_or(sample.len(), |it| it.len());
+        let packed = zstd::bulk::compress(sample, 1).map_or(sample.len(), |packed| packed.len());
         (sample.len(), packed.min(sample.len()))
     }
 

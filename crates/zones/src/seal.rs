@@ -24,15 +24,15 @@ impl Key {
         bytes.reserve_exact(AES_256_GCM.tag_len());
         aws_lc_rs::rand::fill(&mut key.0)
             .and_then(|()| key.cipher())
-            .and_then(|it| it.seal_in_place_append_tag(nonce(), Aad::empty(), bytes))
+            .and_then(|cipher| cipher.seal_in_place_append_tag(nonce(), Aad::empty(), bytes))
             .map_err(|_| TransferError::Encryption)?;
         Ok(key)
     }
 
     /// Checks and decrypts `bytes`.
     pub(crate) fn open(&self, bytes: &mut Vec<u8>) -> Result<(), TransferError> {
-        let opened = self.cipher().and_then(|it| {
-            let plain = it.open_in_place(nonce(), Aad::empty(), bytes)?;
+        let opened = self.cipher().and_then(|cipher| {
+            let plain = cipher.open_in_place(nonce(), Aad::empty(), bytes)?;
             Ok(plain.len())
         });
         bytes.truncate(opened.map_err(|_| TransferError::Damaged)?);

@@ -77,7 +77,7 @@ impl Pair {
 
     async fn keys(&self) -> Vec<String> {
         let all = self.bucket.list("", None).await.unwrap();
-        all.into_iter().map(|it| it.key).collect()
+        all.into_iter().map(|object| object.key).collect()
     }
 }
 
@@ -99,10 +99,14 @@ async fn a_large_response_travels_encrypted_through_the_bucket() {
     let large = pair.send(9 << 20).await;
     let keys = pair.keys().await;
     assert!(large.clone().encode().concat().len() < 100);
-    assert!(keys.len() == 2 && keys.iter().all(|it| it.starts_with("parcels/cluster/1/")));
+    assert!(keys.len() == 2 && keys.iter().all(|key| key.starts_with("parcels/cluster/1/")));
     for key in keys {
         let stored = pair.bucket.get(&key).await.unwrap();
-        assert!(!stored[..1000].windows(8).any(|it| it == &SECRET[..8]));
+        assert!(
+            !stored[..1000]
+                .windows(8)
+                .any(|window| window == &SECRET[..8])
+        );
     }
     assert!(pair.open(large).await.unwrap() == response(9 << 20));
 }

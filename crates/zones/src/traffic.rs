@@ -64,7 +64,7 @@ impl Zones {
         );
         let series = |traffic, basis| family.get_or_create(&Labels { traffic, basis }).clone();
         Self {
-            own: own.filter(|it| !it.is_empty()),
+            own: own.filter(|zone| !zone.is_empty()),
             distant: ArcSwap::default(),
             others: AtomicU64::new(0),
             replication: series("replication", "counted"),
@@ -79,7 +79,7 @@ impl Zones {
     /// Takes the zones of all registered brokers.
     pub fn follow<'a>(&self, brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) {
         let distant =
-            brokers.filter_map(|(id, zone)| Some((id, zone.filter(|it| self.is_other(it))?)));
+            brokers.filter_map(|(id, zone)| Some((id, zone.filter(|zone| self.is_other(zone))?)));
         let (ids, zones): (HashSet<_>, HashSet<_>) = distant.unzip();
         self.others.store(zones.len() as u64, Ordering::Relaxed);
         self.distant.store(Arc::new(ids));
@@ -167,12 +167,12 @@ mod tests {
             zones.count_consumed(zone, bytes);
         }
         zones.count_produced(3000);
-        let it = zones.totals();
+        let totals = zones.totals();
         [
-            it.replication,
-            it.consumers,
-            it.estimated_consumers,
-            it.estimated_producers,
+            totals.replication,
+            totals.consumers,
+            totals.estimated_consumers,
+            totals.estimated_producers,
         ]
     }
 

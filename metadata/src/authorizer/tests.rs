@@ -150,10 +150,10 @@ proptest! {
         prefixes in prop::collection::btree_set("[aéè]{1,6}", 0..300),
         name in "[aéè]{0,7}",
     ) {
-        let acls: Vec<_> = prefixes.iter().map(|it| format!("{it}… {it} * +Read")).collect();
+        let acls: Vec<_> = prefixes.iter().map(|prefix| format!("{prefix}… {prefix} * +Read")).collect();
         let image = with_acls(&acls.iter().map(String::as_str).collect::<Vec<_>>());
         let found = image.acls().inherited(Resource::topic(&name));
-        let expected = prefixes.iter().rev().filter(|it| name.starts_with(*it));
+        let expected = prefixes.iter().rev().filter(|prefix| name.starts_with(*prefix));
         prop_assert!(found.map(|entries| &entries[0].principal).eq(expected));
     }
 }

@@ -49,7 +49,9 @@ pub struct AclFilter {
 impl AclFilter {
     /// Returns the selected ACLs, sorted.
     pub fn select<'a>(&'a self, acls: &'a AclsImage) -> impl Iterator<Item = Acl> {
-        let patterns = acls.iter().filter(|it| self.matches_pattern(it.0, it.1));
+        let patterns = acls
+            .iter()
+            .filter(|pattern| self.matches_pattern(pattern.0, pattern.1));
         patterns.flat_map(move |(resource, pattern_type, entries)| {
             let entries = entries.iter().filter(|entry| self.matches_entry(entry));
             entries.map(move |entry| acl_of(resource, pattern_type, entry))
@@ -68,12 +70,17 @@ impl AclFilter {
     }
 
     fn matches_entry(&self, entry: &AclEntry) -> bool {
-        let is =
-            |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|it| it == value);
+        let is = |wanted: &Option<String>, value: &str| {
+            wanted.as_ref().is_none_or(|wanted| wanted == value)
+        };
         is(&self.principal, &entry.principal)
             && is(&self.host, &entry.host)
-            && self.operation.is_none_or(|it| it == entry.operation)
-            && self.permission.is_none_or(|it| it == entry.permission)
+            && self
+                .operation
+                .is_none_or(|operation| operation == entry.operation)
+            && self
+                .permission
+                .is_none_or(|permission| permission == entry.permission)
     }
 }
 
@@ -81,9 +88,14 @@ impl AclFilter {
 pub(crate) fn create(image: &Image, acls: &[Acl]) -> Decision<Vec<Result<(), RequestError>>> {
     check_count(acls.len())?;
     let results: Vec<_> = acls.iter().map(check).collect();
-    let valid = acls.iter().zip(&results).filter(|it| it.1.is_ok());
-    let taken = copied_acls::take_over(image, valid.clone().map(|it| it.0));
-    let new = valid.map(|it| it.0).filter(|it| !image.acls().contains(it));
+    let valid = acls
+        .iter()
+        .zip(&results)
+        .filter(|checked| checked.1.is_ok());
+    let taken = copied_acls::take_over(image, valid.clone().map(|checked| checked.0));
+    let new = valid
+        .map(|checked| checked.0)
+        .filter(|acl| !image.acls().contains(acl));
     let new: BTreeSet<_> = new.collect();
     let records = new.into_iter().cloned().map(Record::AccessControlEntry);
     Ok((records.chain(taken).collect(), results))
@@ -117,7 +129,10 @@ fn check_count(count: usize) -> Result<(), RequestError> {
 
 pub(super) fn check(Acl { pattern, entry }: &Acl) -> Result<(), RequestError> {
     let texts = [&pattern.name, &entry.principal, &entry.host];
-    let problem = if texts.iter().any(|it| !(1..=MAX_BYTES).contains(&it.len())) {
+    let problem = if texts
+        .iter()
+        .any(|text| !(1..=MAX_BYTES).contains(&text.len()))
+    {
         format!("the resource name, the principal and the host must have 1 to {MAX_BYTES} bytes")
     } else if pattern.kind == ResourceType::Cluster && pattern.name != Resource::CLUSTER.name {
         format!("the cluster's resource name is {}", Resource::CLUSTER.name)

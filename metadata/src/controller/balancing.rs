@@ -78,7 +78,11 @@ pub(crate) fn step(image: &Image, request: &BalancerStep) -> Decision<Vec<bool>>
         records.push(partitions::record(topic.id(), index, partition, next));
         Some(())
     };
-    let started = request.moves.iter().map(|it| start(it).is_some()).collect();
+    let started = request
+        .moves
+        .iter()
+        .map(|planned| start(planned).is_some())
+        .collect();
     for (topic, moves) in copying {
         records.extend(throttles::impose(image, topic, &moves));
     }

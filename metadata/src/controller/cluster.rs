@@ -92,9 +92,9 @@ pub(crate) fn register(
     records.extend(
         request
             .retention
-            .and_then(|it| retention_record(image, broker_id, it)),
+            .and_then(|retention| retention_record(image, broker_id, retention)),
     );
-    let has_new_defaults = previous.map_or(&[][..], |it| &it.defaults) != request.defaults;
+    let has_new_defaults = previous.map_or(&[][..], |broker| &broker.defaults) != request.defaults;
     if has_new_defaults && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
         let defaults = request.defaults.clone();
         records.push(Record::BrokerDefaults(Box::new(BrokerDefaultsRecord {
@@ -133,7 +133,7 @@ pub(crate) fn set_defaults(image: &Image, request: &BrokerDefaultsRecord) -> Dec
     let changed = image
         .cluster()
         .broker(request.broker_id)
-        .filter(|it| it.defaults != request.defaults);
+        .filter(|broker| broker.defaults != request.defaults);
     let record = changed.map(|_| Record::BrokerDefaults(request.clone().into()));
     Ok((record.into_iter().collect(), ()))
 }
@@ -142,7 +142,7 @@ fn retention_record(image: &Image, broker_id: BrokerId, retention: Retention) ->
     let known = image
         .cluster()
         .broker(broker_id)
-        .and_then(|it| it.retention);
+        .and_then(|broker| broker.retention);
     let is_allowed = image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
     let record = BrokerRetentionRecord {
         broker_id,

@@ -25,7 +25,7 @@ pub struct AclChanges {
 }
 
 pub(super) fn follow(image: &Image, changes: &AclChanges) -> Vec<Record> {
-    let Some(import) = image.import().filter(|it| it.copies_acls) else {
+    let Some(import) = image.import().filter(|import| import.copies_acls) else {
         return Vec::new();
     };
     let mut known = known_of(image, &import.cluster_id);
@@ -46,7 +46,7 @@ pub(super) fn follow(image: &Image, changes: &AclChanges) -> Vec<Record> {
     let ignored = changes
         .ignored
         .iter()
-        .filter(|it| !known.copied.contains(it));
+        .filter(|acl| !known.copied.contains(acl));
     known.left_alone.extend(Vec::from_iter(ignored.cloned()));
     for acl in &changes.revoked {
         let opens = changes.is_open_by_default && !patterns.has_cover_besides(acl);
@@ -61,7 +61,7 @@ pub(super) fn follow(image: &Image, changes: &AclChanges) -> Vec<Record> {
 /// Returns the record that leaves these ACLs alone from now on, if the import has created any of them.
 pub(super) fn take_over<'a>(image: &Image, acls: impl Iterator<Item = &'a Acl>) -> Option<Record> {
     let old = image.copied_acls()?;
-    let taken = Vec::from_iter(acls.filter(|it| old.copied.contains(it)));
+    let taken = Vec::from_iter(acls.filter(|acl| old.copied.contains(acl)));
     taken.first()?;
     let mut known = old.clone();
     for acl in taken {
@@ -100,7 +100,7 @@ impl Patterns {
             .flat_map(|(resource, pattern_type, entries)| {
                 entries
                     .iter()
-                    .map(move |it| acl_of(resource, pattern_type, it))
+                    .map(move |entry| acl_of(resource, pattern_type, entry))
             });
         Self(each.collect())
     }
@@ -109,13 +109,14 @@ impl Patterns {
     fn has_cover_besides(&self, acl: &Acl) -> bool {
         self.0
             .iter()
-            .any(|it| it != acl && covers(&it.pattern, &acl.pattern))
+            .any(|other| other != acl && covers(&other.pattern, &acl.pattern))
     }
 }
 
 fn covers(wide: &ResourcePattern, narrow: &ResourcePattern) -> bool {
-    let is_all =
-        |it: &ResourcePattern| it.pattern_type == PatternType::Literal && it.name == WILDCARD;
+    let is_all = |pattern: &ResourcePattern| {
+        pattern.pattern_type == PatternType::Literal && pattern.name == WILDCARD
+    };
     let is_prefix = wide.pattern_type == PatternType::Prefixed
         && !is_all(narrow)
         && narrow.name.starts_with(&wide.name);
@@ -169,14 +170,14 @@ mod tests {
     // I-8
     #[test]
     fn the_changes_of_an_administrator_stay() {
-        let all = ["before", "again", "deleted", "copied"].map(|it| acl("t", it));
+        let all = ["before", "again", "deleted", "copied"].map(|user| acl("t", user));
         let create =
             |image: &Image, at: usize| apply(image, &acls::create(image, &all[at..=at]).unwrap().0);
         let mut image = create(&after(&create(&importing(), 0), &all, &[], false), 1);
         let mut deletion = vec![Record::RemoveAccessControlEntry(all[2].clone())];
         deletion.extend(take_over(&image, all[2..3].iter()));
         image = apply(&image, &deletion);
-        let present = |image: &Image| all.each_ref().map(|it| image.acls().contains(it));
+        let present = |image: &Image| all.each_ref().map(|acl| image.acls().contains(acl));
         image = after(&image, &[], &all, false);
         assert_eq!(present(&image), [true, true, false, false]);
         assert_eq!(
@@ -196,7 +197,7 @@ mod tests {
             acl("*", "x"),
         ];
         let image = after(&importing(), &all[..4], &[], true);
-        let present = |image: &Image| all.each_ref().map(|it| image.acls().contains(it));
+        let present = |image: &Image| all.each_ref().map(|acl| image.acls().contains(acl));
         let revoked = after(&image, &[], &all[..4], true);
         assert_eq!(present(&revoked), [false, true, false, true, false]);
         assert_eq!(

@@ -63,8 +63,8 @@ pub(crate) fn remove(image: &Image, id: BrokerId, validator: &dyn ConfigValidato
         Err(RequestError::PolicyViolation(text))
     };
     let is_registered = |id: &&BrokerId| image.cluster().broker(**id).is_some();
-    let is_last = |it: &PartitionImage| {
-        let complete = it.isr.iter().chain(it.eligible());
+    let is_last = |partition: &PartitionImage| {
+        let complete = partition.isr.iter().chain(partition.eligible());
         complete.filter(is_registered).eq([&id])
     };
     if let Some((topic, index, _)) = held().find(|(.., partition)| is_last(partition)) {
@@ -73,7 +73,10 @@ pub(crate) fn remove(image: &Image, id: BrokerId, validator: &dyn ConfigValidato
             topic.name()
         ));
     }
-    let is_fenced = image.cluster().broker(id).is_some_and(|it| it.fenced);
+    let is_fenced = image
+        .cluster()
+        .broker(id)
+        .is_some_and(|broker| broker.fenced);
     let is_awaited = is_fenced && held().any(|(.., partition)| partition.leader.is_none());
     if let Some((topic, index, _)) = held().next().filter(|_| !is_awaited) {
         return refuse(format!(

@@ -57,7 +57,10 @@ pub(crate) fn update(
                 "feature '{name}' has level {current}, and the request does not allow a downgrade to {level}"
             ));
         }
-        let mut supported = image.cluster().brokers().flat_map(|it| it.features.iter());
+        let mut supported = image
+            .cluster()
+            .brokers()
+            .flat_map(|broker| broker.features.iter());
         if *level == 0 && current == 0 && !supported.any(|feature| feature.name == *name) {
             return refuse(format!("feature '{name}' is unknown"));
         }
@@ -91,7 +94,10 @@ pub(crate) fn update(
 pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let (records, reply) = decision?;
     let share_level = image.features().level(SHARE_VERSION);
-    if let Some(name) = records.iter().find_map(|it| it.share_setting(share_level)) {
+    if let Some(name) = records
+        .iter()
+        .find_map(|record| record.share_setting(share_level))
+    {
         return Err(RequestError::InvalidConfig(format!(
             "{name} needs a higher feature level: run `strandline features upgrade {SHARE_VERSION}=2`, after which no node can return to 0.3"
         )));
@@ -99,7 +105,9 @@ pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let mut level = image.features().level(METADATA_VERSION);
     for record in &records {
         match record {
-            Record::FeatureLevel(it) if it.name == METADATA_VERSION => level = it.level,
+            Record::FeatureLevel(feature) if feature.name == METADATA_VERSION => {
+                level = feature.level
+            }
             _ if record.required_level() > level => {
                 let required = record.required_level();
                 return Err(RequestError::MetadataVersionTooLow { required });

@@ -36,7 +36,9 @@ pub(crate) fn hand_over(image: &Image, request: &HandOver) -> Decision<bool> {
     let (topic_id, index) = request.partition;
     let topic = image.topics().by_id(topic_id);
     let partition = topic.and_then(|topic| topic.partition(index));
-    let Some(partition) = partition.filter(|it| it.leader_epoch == request.leader_epoch) else {
+    let Some(partition) =
+        partition.filter(|partition| partition.leader_epoch == request.leader_epoch)
+    else {
         return Ok((Vec::new(), true));
     };
     let fitness = |id| image.cluster().fitness(id, request.partition);
@@ -58,7 +60,10 @@ pub(crate) fn avoid_unhealthy<T>(
     decision: Decision<T>,
 ) -> Decision<T> {
     let (mut records, reply) = decision?;
-    let has_faults = image.cluster().brokers().any(|it| !it.health.is_healthy());
+    let has_faults = image
+        .cluster()
+        .brokers()
+        .any(|broker| !broker.health.is_healthy());
     let is_relevant = |record: &Record| match record {
         Record::BrokerHealth(_) => true,
         Record::Partition(_) | Record::PartitionChange(_) | Record::BrokerRegistrationChange(_) => {
@@ -74,11 +79,11 @@ pub(crate) fn avoid_unhealthy<T>(
                 draft
                     .topics()
                     .by_id(key.0)
-                    .is_some_and(|it| it.name().is_internal())
+                    .is_some_and(|topic| topic.name().is_internal())
                     && draft
                         .cluster()
                         .broker(id)
-                        .is_some_and(|it| !it.health.is_disk_hanging)
+                        .is_some_and(|broker| !broker.health.is_disk_hanging)
             };
             state.moved_from_unhealthy(rules.min_in_sync, has_reserve, |id| {
                 draft.cluster().fitness(id, key)

@@ -66,8 +66,8 @@ pub(crate) fn decide(
         ChangeImport::Start(import, resumed) => records = start(image, import, resumed)?,
         ChangeImport::Add(topics) => return add(image, topics, validator),
         ChangeImport::Follow(id, count, settings) => {
-            let topic = image.topics().by_id(*id).filter(|it| {
-                it.import().is_some() && it.partition(count.saturating_sub(1)).is_none()
+            let topic = image.topics().by_id(*id).filter(|topic| {
+                topic.import().is_some() && topic.partition(count.saturating_sub(1)).is_none()
             });
             if let Some(topic) = topic {
                 let new = NewPartitions {
@@ -77,28 +77,31 @@ pub(crate) fn decide(
                 };
                 records = added_partitions(image, &new, MAX_RECORDS_PER_USER_OP)?;
             }
-            records.extend(changed(image, *id, |it| it.settings = settings.clone()));
+            records.extend(changed(image, *id, |copy| copy.settings = settings.clone()));
         }
-        ChangeImport::Stop(id, reasons) => {
-            records.extend(changed(image, *id, |it| it.stops.extend(reasons.clone())))
-        }
+        ChangeImport::Stop(id, reasons) => records.extend(changed(image, *id, |copy| {
+            copy.stops.extend(reasons.clone())
+        })),
         ChangeImport::Skip(id, gaps) => {
             let count = image
                 .topics()
                 .by_id(*id)
-                .map_or(0, |it| it.partitions().len());
-            records.extend(changed(image, *id, |it| skip(it, gaps, count)));
+                .map_or(0, |topic| topic.partitions().len());
+            records.extend(changed(image, *id, |copy| skip(copy, gaps, count)));
         }
-        ChangeImport::Doubt(id, index, end) => records.extend(changed(image, *id, |it| {
-            let known = it.doubted.entry(*index).or_default();
+        ChangeImport::Doubt(id, index, end) => records.extend(changed(image, *id, |copy| {
+            let known = copy.doubted.entry(*index).or_default();
             *known = (*known).max(*end);
         })),
-        ChangeImport::Confirm(id, index, end) => records.extend(changed(image, *id, |it| {
-            it.doubted.retain(|at, known| at != index || *known > *end);
+        ChangeImport::Confirm(id, index, end) => records.extend(changed(image, *id, |copy| {
+            copy.doubted
+                .retain(|at, known| at != index || *known > *end);
         })),
         ChangeImport::Acls(changes) => {
             let mut valid = changes.clone();
-            let invalid = valid.granted.extract_if(.., |it| acls::check(it).is_err());
+            let invalid = valid
+                .granted
+                .extract_if(.., |acl| acls::check(acl).is_err());
             valid.ignored.extend(invalid);
             records = copied_acls::follow(image, &valid);
         }
@@ -106,8 +109,8 @@ pub(crate) fn decide(
             let copy = image
                 .topics()
                 .by_id(*id)
-                .and_then(|it| it.import())
-                .filter(|it| !it.is_cancelled);
+                .and_then(|topic| topic.import())
+                .filter(|copy| !copy.is_cancelled);
             records.extend(copy.map(|_| Record::RemoveTopic(RemoveTopicRecord { topic_id: *id })));
         }
         ChangeImport::End {
@@ -127,21 +130,22 @@ fn start(
 ) -> Result<Vec<Record>, RequestError> {
     if image
         .import()
-        .is_some_and(|it| it.cluster_id != import.cluster_id)
+        .is_some_and(|running| running.cluster_id != import.cluster_id)
     {
         return Err(RequestError::InvalidRequest(
             "an import from another cluster is running".to_owned(),
         ));
     }
     let mut records = Vec::new();
-    let are_first = import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
+    let are_first =
+        import.copies_acls && !image.import().is_some_and(|running| running.copies_acls);
     if are_first && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
         records.extend(copied_acls::begin(image, &import.cluster_id));
     }
     records.push(Record::Import(Some(Box::new(import.clone()))));
     records.extend(resumed.iter().filter_map(|id| {
-        changed(image, *id, |it| {
-            it.is_cancelled = it.cluster_id != import.cluster_id
+        changed(image, *id, |copy| {
+            copy.is_cancelled = copy.cluster_id != import.cluster_id
         })
     }));
     Ok(records)
@@ -153,7 +157,7 @@ fn skip(copy: &mut TopicImport, gaps: &BTreeMap<i32, Range<Offset>>, partitions:
         if let Some(start) = copy
             .starts
             .get_mut(*index as usize)
-            .filter(|it| **it < gap.end)
+            .filter(|start| **start < gap.end)
         {
             if !gap.is_empty() {
                 let total = copy.skipped.entry(*index).or_default();
@@ -174,14 +178,18 @@ fn end(
 ) -> Vec<Record> {
     let mut records = Vec::new();
     let import = image.import().filter(|_| !is_last);
-    let mut import = import.map(|it| Box::new((**it).clone()));
-    for topic in image.topics().iter().filter(|it| it.import().is_some()) {
+    let mut import = import.map(|import| Box::new((**import).clone()));
+    for topic in image
+        .topics()
+        .iter()
+        .filter(|topic| topic.import().is_some())
+    {
         let is_named = topics.contains(&topic.id());
         if is_named && promotes {
             records.push(Record::TopicImport(topic.id(), None));
-            records.extend(at_ms.map(|it| Record::TopicPromoted(topic.id(), it)));
+            records.extend(at_ms.map(|at_ms| Record::TopicPromoted(topic.id(), at_ms)));
         } else if is_named || is_last {
-            records.extend(changed(image, topic.id(), |it| it.is_cancelled = true));
+            records.extend(changed(image, topic.id(), |copy| copy.is_cancelled = true));
         }
         if let Some(import) = import.as_mut().filter(|_| is_named) {
             import.ended.insert(topic.name().to_string());
@@ -197,15 +205,15 @@ fn add(
     validator: &dyn ConfigValidator,
 ) -> Decision<Vec<String>> {
     let wanted = topics.iter().filter(|(topic, copy)| {
-        let is_running = image
-            .import()
-            .is_some_and(|it| it.cluster_id == copy.cluster_id && !it.ended.contains(&topic.name));
+        let is_running = image.import().is_some_and(|import| {
+            import.cluster_id == copy.cluster_id && !import.ended.contains(&topic.name)
+        });
         is_running
             && image.topics().by_id(topic.id).is_none()
             && !image.topics().was_removed(topic.id)
     });
     let request = CreateTopics {
-        topics: wanted.clone().map(|it| it.0.clone()).collect(),
+        topics: wanted.clone().map(|entry| entry.0.clone()).collect(),
         ..CreateTopics::default()
     };
     let (mut records, results) = create_topics(image, &request, validator, TopicId::random)?;

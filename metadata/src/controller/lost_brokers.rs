@@ -25,20 +25,21 @@ pub fn awaiting_lost_brokers<'a>(
     named: &'a [BrokerId],
 ) -> impl Iterator<Item = (&'a TopicImage, i32, &'a PartitionImage)> {
     let is_gone = move |id: &BrokerId| is_gone(image, named, *id);
-    let awaits_lost_brokers = move |it: &PartitionImage| {
-        let mut complete = it.isr.iter().chain(it.eligible()).peekable();
+    let awaits_lost_brokers = move |partition: &PartitionImage| {
+        let mut complete = partition.isr.iter().chain(partition.eligible()).peekable();
         match complete.peek() {
             Some(_) => complete.all(is_gone),
             // The election of the longest log waits for each registered replica.
             None => {
-                it.replicas.iter().all(is_gone) || it.replicas.iter().any(|id| named.contains(id))
+                partition.replicas.iter().all(is_gone)
+                    || partition.replicas.iter().any(|id| named.contains(id))
             }
         }
     };
     image.topics().iter().flat_map(move |topic| {
         let all = (0..)
             .zip(topic.partitions())
-            .filter(move |it| awaits_lost_brokers(it.1));
+            .filter(move |partition| awaits_lost_brokers(partition.1));
         all.map(|(index, partition)| (&**topic, index, partition))
     })
 }
@@ -48,16 +49,16 @@ pub(crate) fn abandon(image: &Image, Abandon(named): &Abandon) -> Decision<()> {
     let cluster = image.cluster();
     if let Some(id) = named
         .iter()
-        .find(|id| cluster.broker(**id).is_some_and(|it| !it.fenced))
+        .find(|id| cluster.broker(**id).is_some_and(|broker| !broker.fenced))
     {
         let why = format!("broker {id} is not gone: it is running");
         return Err(RequestError::InvalidRequest(why));
     }
     let usable = cluster
         .brokers()
-        .filter(|it| cluster.is_alive(it.id) && !image.is_cordoned(it.id));
-    let mut added: HashMap<_, _> = usable.map(|it| (it.id, 0)).collect();
-    let rack = |id: BrokerId| cluster.broker(id).and_then(|it| it.rack.as_ref());
+        .filter(|broker| cluster.is_alive(broker.id) && !image.is_cordoned(broker.id));
+    let mut added: HashMap<_, _> = usable.map(|broker| (broker.id, 0)).collect();
+    let rack = |id: BrokerId| cluster.broker(id).and_then(|broker| broker.rack.as_ref());
     let mut records = Vec::new();
     for (topic, index, partition) in awaiting_lost_brokers(image, named) {
         let remaining = partition
@@ -66,9 +67,12 @@ pub(crate) fn abandon(image: &Image, Abandon(named): &Abandon) -> Decision<()> {
             .filter(|id| !is_gone(image, named, **id));
         let mut replicas: Vec<_> = remaining.copied().collect();
         while replicas.len() < partition.replication_factor() {
-            let shares_rack = |id| replicas.iter().any(|it| rack(*it) == rack(id));
-            let others = added.iter_mut().filter(|it| !replicas.contains(it.0));
-            let Some((id, count)) = others.min_by_key(|it| (shares_rack(*it.0), *it.1, *it.0))
+            let shares_rack = |id| replicas.iter().any(|replica| rack(*replica) == rack(id));
+            let others = added
+                .iter_mut()
+                .filter(|candidate| !replicas.contains(candidate.0));
+            let Some((id, count)) = others
+                .min_by_key(|candidate| (shares_rack(*candidate.0), *candidate.1, *candidate.0))
             else {
                 break;
             };

@@ -198,7 +198,7 @@ pub(crate) fn alter(
         let state = partition.state();
         let may_join = |id: BrokerId, epoch: i64| {
             let broker = image.cluster().broker(id);
-            broker.is_some_and(|it| it.may_join(epoch, (topic.id(), proposal.partition)))
+            broker.is_some_and(|broker| broker.may_join(epoch, (topic.id(), proposal.partition)))
         };
         let next = state.altered(leader, &proposal.members, proposal.commits, may_join);
         if let Err(AlterError::Malformed) = next {
@@ -270,17 +270,25 @@ pub(crate) fn lacks_reports(
         let known = reports.get(&(topic.id(), index));
         topic
             .partition(index)
-            .and_then(|it| it.state().unclean_rivals(|id| image.cluster().is_alive(id)))
-            .is_some_and(|rivals| known.is_none_or(|it| it.awaits_any(&rivals)))
+            .and_then(|partition| {
+                partition
+                    .state()
+                    .unclean_rivals(|id| image.cluster().is_alive(id))
+            })
+            .is_some_and(|rivals| known.is_none_or(|reports| reports.awaits_any(&rivals)))
     };
     let topics = image.topics();
     match partitions {
-        Some(named) => named
-            .iter()
-            .any(|(name, index)| topics.by_name(name).is_some_and(|it| lacks(it, *index))),
-        None => topics
-            .iter()
-            .any(|it| (0..).take(it.partitions().len()).any(|at| lacks(it, at))),
+        Some(named) => named.iter().any(|(name, index)| {
+            topics
+                .by_name(name)
+                .is_some_and(|topic| lacks(topic, *index))
+        }),
+        None => topics.iter().any(|topic| {
+            (0..)
+                .take(topic.partitions().len())
+                .any(|at| lacks(topic, at))
+        }),
     }
 }
 

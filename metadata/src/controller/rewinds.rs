@@ -26,7 +26,7 @@ pub(crate) fn rewind(
         let index = wanted.partition;
         let partition = image.topics().by_id(id)?.partition(index)?;
         let last = image.rewind_history().last_rewind(id, index);
-        let begun = last.filter(|it| it.leader_epoch == wanted.leader_epoch);
+        let begun = last.filter(|rewind| rewind.leader_epoch == wanted.leader_epoch);
         let record = match begun {
             // The markers of an earlier attempt may have extended the log.
             Some(begun) if begun.end_offset <= wanted.end_offset => RewindRecord {
@@ -46,12 +46,17 @@ pub(crate) fn rewind(
 
 /// Keeps each producer's first outcome. Only that one can belong to a transaction that is open in the kept log.
 pub(crate) fn keep_outcomes(image: &Image, request: &KeepOutcomes) -> Decision<()> {
-    let is_news = |it: &&KeptOutcomeRecord| {
-        let known = image
-            .rewind_history()
-            .outcome(it.topic_id, it.partition, it.producer_id);
-        image.undo().topic(it.topic_id).is_some() && known.is_none()
+    let is_news = |outcome: &&KeptOutcomeRecord| {
+        let known = image.rewind_history().outcome(
+            outcome.topic_id,
+            outcome.partition,
+            outcome.producer_id,
+        );
+        image.undo().topic(outcome.topic_id).is_some() && known.is_none()
     };
     let news = request.0.iter().filter(is_news);
-    Ok((news.map(|it| Record::KeptOutcome(*it)).collect(), ()))
+    Ok((
+        news.map(|outcome| Record::KeptOutcome(*outcome)).collect(),
+        (),
+    ))
 }

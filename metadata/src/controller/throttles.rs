@@ -37,7 +37,10 @@ pub(crate) fn impose(
     let records = lists.filter_map(|(name, added)| {
         let listed = image.configs().topic(topic).and_then(|own| own.get(name));
         let listed = listed.into_iter().flat_map(|list| list.split(','));
-        let mut entries: BTreeSet<_> = listed.map(str::trim).filter(|it| !it.is_empty()).collect();
+        let mut entries: BTreeSet<_> = listed
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty())
+            .collect();
         if entries.contains("*") || added.is_empty() {
             return None;
         }
@@ -90,8 +93,8 @@ fn without(
     let topic = image.topics().by_id(topic_id)?.name();
     let stored = image.configs().topic(topic)?.get(name)?;
     let changed = changes.iter().rev().find_map(|record| match record {
-        Record::Config(it) if it.name == name && it.resource.name == topic.as_str() => {
-            it.value.as_ref()
+        Record::Config(config) if config.name == name && config.resource.name == topic.as_str() => {
+            config.value.as_ref()
         }
         _ => None,
     });

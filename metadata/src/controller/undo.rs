@@ -72,26 +72,28 @@ pub(crate) fn decide(
     let undo = image.undo();
     let records = match request {
         Undo::Hide(all) => {
-            let is_news = |it: &&HideRecordsRecord| {
-                let hold = undo.hold(it.topic_id);
+            let is_news = |hide: &&HideRecordsRecord| {
+                let hold = undo.hold(hide.topic_id);
                 let hold = hold.filter(|hold| !hold.record.window.is_purging);
-                hold.is_some_and(|hold| it.offset > *hold.hidden.get(&it.partition).unwrap_or(&0))
+                hold.is_some_and(|hold| {
+                    hide.offset > *hold.hidden.get(&hide.partition).unwrap_or(&0)
+                })
             };
             let news = all.iter().filter(is_news);
-            news.map(|it| Record::HideRecords(*it)).collect()
+            news.map(|hide| Record::HideRecords(*hide)).collect()
         }
         Undo::RestoreTopic { topic_id, name } => {
-            let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
+            let kept = undo.topic(*topic_id).filter(|kept| !kept.window.is_purging);
             restore_topic(image, kept.ok_or_else(too_late)?, name, validator)?
         }
         Undo::ReplaceTopic {
             topic_id, replaced, ..
         } => {
-            let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
+            let kept = undo.topic(*topic_id).filter(|kept| !kept.window.is_purging);
             replace_topic(image, kept.ok_or_else(too_late)?, *replaced, validator)?
         }
         Undo::RestoreRetention(id) => {
-            let hold = undo.hold(*id).filter(|it| !it.record.window.is_purging);
+            let hold = undo.hold(*id).filter(|hold| !hold.record.window.is_purging);
             restore_retention(image, hold.ok_or_else(too_late)?)?
         }
         Undo::CorrectDeleted(change) => change.records(image),
@@ -146,7 +148,7 @@ fn restore_topic(
     let usable = image
         .cluster()
         .brokers()
-        .filter(|it| !image.is_cordoned(it.id));
+        .filter(|broker| !image.is_cordoned(broker.id));
     let factor = size_or_zero(kept.replication_factor)
         .min(usable.count())
         .max(1);
@@ -179,14 +181,14 @@ fn restore_topic(
             leader_epochs: kept
                 .leader_epochs
                 .iter()
-                .map(|it| it.saturating_add(1))
+                .map(|epoch| epoch.saturating_add(1))
                 .collect(),
         })));
     }
     // I-1: only a promotion opens a copy. Under another name, it has no topic at the source.
     if let Some(mut copy) = kept.import.clone().filter(|_| name == kept.name) {
-        copy.is_cancelled |= !image.import().is_some_and(|it| {
-            it.cluster_id == copy.cluster_id && !it.ended.contains(name.as_str())
+        copy.is_cancelled |= !image.import().is_some_and(|import| {
+            import.cluster_id == copy.cluster_id && !import.ended.contains(name.as_str())
         });
         records.push(Record::TopicImport(topic_id, Some(copy)));
     }
@@ -230,14 +232,17 @@ fn set(topic: &str, name: &str, value: String) -> Record {
 fn purge(image: &Image, key: UndoKey) -> Option<Record> {
     match key {
         UndoKey::Topic(id) => {
-            let kept = image.undo().topic(id).filter(|it| !it.window.is_purging)?;
+            let kept = image
+                .undo()
+                .topic(id)
+                .filter(|kept| !kept.window.is_purging)?;
             let mut kept = Box::new((**kept).clone());
             kept.window.is_purging = true;
             Some(Record::KeptTopic(kept))
         }
         UndoKey::Retention(id) => {
             let hold = image.undo().hold(id);
-            let hold = hold.filter(|it| !it.record.window.is_purging)?;
+            let hold = hold.filter(|hold| !hold.record.window.is_purging)?;
             let mut record = hold.record;
             record.window.is_purging = true;
             Some(match hold.hidden.is_empty() {
@@ -251,10 +256,14 @@ fn purge(image: &Image, key: UndoKey) -> Option<Record> {
 fn purged(image: &Image, key: UndoKey) -> Vec<Record> {
     let undo = image.undo();
     let ended = match key {
-        UndoKey::Topic(id) if undo.topic(id).is_some_and(|it| it.window.is_purging) => {
+        UndoKey::Topic(id) if undo.topic(id).is_some_and(|kept| kept.window.is_purging) => {
             vec![key, UndoKey::Retention(id)]
         }
-        UndoKey::Retention(id) if undo.hold(id).is_some_and(|it| it.record.window.is_purging) => {
+        UndoKey::Retention(id)
+            if undo
+                .hold(id)
+                .is_some_and(|hold| hold.record.window.is_purging) =>
+        {
             vec![key]
         }
         _ => Vec::new(),

@@ -14,7 +14,9 @@ const HEADER_BYTES: u64 = 32;
 pub fn has_no_metadata(dir: &Path) -> bool {
     let is_empty = |name, max_bytes| match fs::read_dir(dir.join(name)) {
         Ok(mut files) => files.all(|file| {
-            let size = file.and_then(|it| it.metadata()).map(|it| it.len());
+            let size = file
+                .and_then(|file| file.metadata())
+                .map(|metadata| metadata.len());
             size.is_ok_and(|size| size <= max_bytes)
         }),
         Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -49,10 +51,10 @@ pub fn clear_unused(dir: &Path) -> io::Result<bool> {
             true => fs::remove_dir_all(path),
             false => fs::remove_file(path),
         };
-        removed.or_else(|it| {
-            (it.kind() == io::ErrorKind::NotFound)
+        removed.or_else(|error| {
+            (error.kind() == io::ErrorKind::NotFound)
                 .then_some(())
-                .ok_or(it)
+                .ok_or(error)
         })?;
     }
     Ok(true)

@@ -31,9 +31,9 @@ impl Metadata {
         let own = self.directory.node_id();
         let others = peers.voters.iter().filter(|voter| voter.node_id != own);
         let statuses =
-            join_all(others.map(|it| fetch_status(peers, &it.address, STATUS_TIMEOUT))).await;
-        let stalled = statuses.iter().flatten().filter(|it| it.is_stalled);
-        stalled.map(|it| BrokerId(it.node_id)).collect()
+            join_all(others.map(|voter| fetch_status(peers, &voter.address, STATUS_TIMEOUT))).await;
+        let stalled = statuses.iter().flatten().filter(|status| status.is_stalled);
+        stalled.map(|status| BrokerId(status.node_id)).collect()
     }
 
     /// Returns `true` if this voter has been unable to write its metadata log for several seconds.

@@ -71,7 +71,7 @@ impl Metadata {
     pub async fn report_links(&self, test: &dyn LinkTest) {
         let peers = self.member.peers();
         let from = self.directory.node_id();
-        let is_observer = peers.voters.iter().all(|it| it.node_id != from);
+        let is_observer = peers.voters.iter().all(|voter| voter.node_id != from);
         let each = self
             .other_voters()
             .filter(|_| is_observer)
@@ -87,11 +87,12 @@ impl Metadata {
                         .client(&voter.address)
                         .call(request.into(), 2 * HOLD)
                         .await
-                        .map(|it| decode_json(&it))
+                        .map(|response| decode_json(&response))
                     {
                         Ok(Ok(survey)) if survey == report.survey => {}
                         Ok(Ok(survey)) => {
-                            (report.survey, report.broken) = (survey, test.own_broken_links().await)
+                            report.broken = test.own_broken_links().await;
+                            report.survey = survey;
                         }
                         // An earlier version has responded.
                         Ok(Err(_)) => peers.clock.sleep(HOLD).await,
@@ -111,6 +112,6 @@ impl Metadata {
             .peers()
             .voters
             .iter()
-            .filter(move |it| it.node_id != own)
+            .filter(move |voter| voter.node_id != own)
     }
 }

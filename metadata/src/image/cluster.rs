@@ -117,7 +117,8 @@ impl ClusterImage {
     /// the lowest id.
     pub fn exporter(&self) -> Option<BrokerId> {
         let alive = self.brokers().filter(|broker| broker.is_alive());
-        let best = alive.min_by_key(|it| (it.health.has_no_bucket, !it.health.is_healthy()));
+        let best =
+            alive.min_by_key(|broker| (broker.health.has_no_bucket, !broker.health.is_healthy()));
         best.map(|broker| broker.id)
     }
 
@@ -141,9 +142,11 @@ impl ClusterImage {
     pub(crate) fn register(&mut self, record: &RegisterBrokerRecord) {
         let same_run = self
             .broker(record.broker_id)
-            .filter(|it| it.epoch == record.broker_epoch);
+            .filter(|broker| broker.epoch == record.broker_epoch);
         let broker = BrokerImage {
-            health: same_run.map(|it| it.health.clone()).unwrap_or_default(),
+            health: same_run
+                .map(|broker| broker.health.clone())
+                .unwrap_or_default(),
             id: record.broker_id,
             epoch: record.broker_epoch,
             incarnation_id: record.incarnation_id,
@@ -152,10 +155,12 @@ impl ClusterImage {
             fenced: record.fenced,
             in_controlled_shutdown: false,
             is_draining: self.is_draining(record.broker_id),
-            retention: self.broker(record.broker_id).and_then(|it| it.retention),
+            retention: self
+                .broker(record.broker_id)
+                .and_then(|broker| broker.retention),
             defaults: self
                 .broker(record.broker_id)
-                .map_or_else(Vec::new, |it| it.defaults.clone()),
+                .map_or_else(Vec::new, |broker| broker.defaults.clone()),
             log_dirs: record.log_dirs.clone(),
             features: record.features.clone(),
         };

@@ -33,7 +33,7 @@ pub(super) fn values(
     for broker in cluster.brokers() {
         let layers = [configs.broker(broker.id), configs.default_broker()];
         for (name, own) in &broker.defaults {
-            let dynamic = layers.iter().flatten().find_map(|it| it.get(name));
+            let dynamic = layers.iter().flatten().find_map(|layer| layer.get(name));
             let value = dynamic.unwrap_or(own).trim().to_owned();
             values.entry(name.clone()).or_default().insert(value);
         }
@@ -43,7 +43,7 @@ pub(super) fn values(
 
 /// Returns the limits that delete a topic's records. `default` is the cluster's.
 pub(crate) fn of_topic(own: Option<&Arc<ConfigMap>>, default: Retention) -> Retention {
-    match own.is_none_or(|it| !it.contains_key(POLICY)) || has_policy(own, "delete") {
+    match own.is_none_or(|configs| !configs.contains_key(POLICY)) || has_policy(own, "delete") {
         true => overridden(default, own, ""),
         false => Retention::UNLIMITED,
     }
@@ -53,8 +53,8 @@ pub(crate) const POLICY: &str = "cleanup.policy";
 
 /// Returns `true` if the topic's own `cleanup.policy` has this item.
 pub(crate) fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
-    let policy = own.and_then(|it| it.get(POLICY));
-    policy.is_some_and(|list| list.split(',').any(|it| it.trim() == item))
+    let policy = own.and_then(|configs| configs.get(POLICY));
+    policy.is_some_and(|list| list.split(',').any(|policy| policy.trim() == item))
 }
 
 fn overridden(base: Retention, configs: Option<&Arc<ConfigMap>>, prefix: &str) -> Retention {

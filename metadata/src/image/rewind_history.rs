@@ -38,7 +38,7 @@ impl RewindHistory {
 
     /// Returns the highest stamp of a topic's partitions, or 0.
     pub fn last_stamp_of(&self, id: TopicId) -> i64 {
-        self.topics.get(&id).map_or(0, |it| it.last_stamp)
+        self.topics.get(&id).map_or(0, |history| history.last_stamp)
     }
 
     /// Returns the topics whose highest stamp is above `stamp`.
@@ -47,7 +47,7 @@ impl RewindHistory {
         let newer = topics
             .into_iter()
             .flatten()
-            .filter(move |it| it.1.last_stamp > stamp);
+            .filter(move |topic| topic.1.last_stamp > stamp);
         newer.map(|(id, _)| *id)
     }
 
@@ -62,8 +62,8 @@ impl RewindHistory {
             .topics
             .get(&id)
             .into_iter()
-            .flat_map(|it| it.rewinds.values());
-        all.filter_map(|it| it.last())
+            .flat_map(|history| history.rewinds.values());
+        all.filter_map(|rewinds| rewinds.last())
     }
 
     /// Returns the latest rewind of each partition whose stamp is above `stamp`.
@@ -71,14 +71,14 @@ impl RewindHistory {
         let all = self
             .topics_after(stamp)
             .flat_map(|id| self.last_rewinds(id));
-        all.filter(move |it| it.stamp > stamp)
+        all.filter(move |rewind| rewind.stamp > stamp)
     }
 
     /// Returns the lowest end from which a partition has continued after the rewind with this stamp.
     pub fn lowest_end_after(&self, id: TopicId, index: i32, stamp: i64) -> Option<Offset> {
         let all = self.topics.get(&id)?.rewinds.get(&index)?.iter();
-        all.filter(|it| it.stamp > stamp)
-            .map(|it| it.end_offset)
+        all.filter(|rewind| rewind.stamp > stamp)
+            .map(|rewind| rewind.end_offset)
             .min()
     }
 
@@ -95,7 +95,7 @@ impl RewindHistory {
             .get(usize::try_from(index).ok()?)?;
         let has_served = self
             .last_rewind(id, index)
-            .is_some_and(|it| it.report.is_some() && it.leader_epoch >= first);
+            .is_some_and(|rewind| rewind.report.is_some() && rewind.leader_epoch >= first);
         (!has_served).then_some(first - 1)
     }
 
@@ -124,8 +124,10 @@ impl RewindHistory {
             let rewinds =
                 Arc::make_mut(rewind_history.rewinds.entry(record.partition).or_default());
             // A later rewind to a lower end does all that an earlier one does.
-            rewinds.retain(|it| it.stamp < record.stamp && it.end_offset < record.end_offset);
-            rewinds.iter_mut().for_each(|it| it.report = None);
+            rewinds.retain(|earlier| {
+                earlier.stamp < record.stamp && earlier.end_offset < record.end_offset
+            });
+            rewinds.iter_mut().for_each(|earlier| earlier.report = None);
             rewinds.push(record.clone());
             if rewinds.len() > MAX_REWINDS {
                 rewinds[1].end_offset = rewinds[0].end_offset;
@@ -168,13 +170,17 @@ impl RewindHistory {
             if let Some(restored) = &rewind_history.restored {
                 each(Record::RestoredTopic(restored.clone().into()));
             }
-            for rewind in rewind_history.rewinds.values().flat_map(|it| it.iter()) {
+            for rewind in rewind_history
+                .rewinds
+                .values()
+                .flat_map(|rewinds| rewinds.iter())
+            {
                 each(Record::Rewind(rewind.clone().into()));
             }
             rewind_history
                 .outcomes
                 .values()
-                .for_each(|it| each(Record::KeptOutcome(*it)));
+                .for_each(|outcome| each(Record::KeptOutcome(*outcome)));
         }
     }
 }

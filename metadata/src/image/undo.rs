@@ -64,9 +64,9 @@ impl UndoImage {
     pub fn windows(&self) -> impl Iterator<Item = (UndoKey, UndoWindow)> {
         let topics = self
             .topics()
-            .map(|it| (UndoKey::Topic(it.topic_id), it.window));
-        let holds = self.holds().map(|it| it.record);
-        topics.chain(holds.map(|it| (UndoKey::Retention(it.topic_id), it.window)))
+            .map(|kept| (UndoKey::Topic(kept.topic_id), kept.window));
+        let holds = self.holds().map(|hold| hold.record);
+        topics.chain(holds.map(|hold| (UndoKey::Retention(hold.topic_id), hold.window)))
     }
 
     pub(crate) fn keep(&mut self, record: &KeptTopicRecord) {
@@ -81,7 +81,7 @@ impl UndoImage {
 
     pub(crate) fn set_hold(&mut self, record: RetentionHoldRecord) {
         let earlier = self.hold(record.topic_id);
-        let hidden = earlier.map(|it| it.hidden.clone()).unwrap_or_default();
+        let hidden = earlier.map(|hold| hold.hidden.clone()).unwrap_or_default();
         let hold = RetentionHold { record, hidden };
         self.holds.insert(record.topic_id, Arc::new(hold));
     }
@@ -99,7 +99,10 @@ impl UndoImage {
                 let Some(kept) = self.topics.remove(&id) else {
                     return;
                 };
-                let others: Vec<_> = self.deleted_as(&kept.name).filter(|it| *it != id).collect();
+                let others: Vec<_> = self
+                    .deleted_as(&kept.name)
+                    .filter(|other_id| *other_id != id)
+                    .collect();
                 self.names.remove(&kept.name);
                 if !others.is_empty() {
                     self.names.insert(kept.name.clone(), others);

@@ -103,7 +103,7 @@ impl Quorum {
                 steady_since = confirmed;
             }
             let image = self.node.image();
-            for broker in image.cluster().brokers().filter(|it| it.id != own) {
+            for broker in image.cluster().brokers().filter(|broker| broker.id != own) {
                 self.sessions.extend(broker.id, since, previous..confirmed);
                 let heard = self.sessions.last_heard(broker.id, since);
                 let overdue = heard + timeout / 2;
@@ -132,10 +132,10 @@ impl Quorum {
         voters.retain(|voter| voter.votes);
         let addresses = voters
             .iter()
-            .filter_map(|it| it.address.parse::<VoterAddress>().ok());
-        let others = addresses.filter(|it| it.node_id != own);
+            .filter_map(|voter| voter.address.parse::<VoterAddress>().ok());
+        let others = addresses.filter(|voter| voter.node_id != own);
         let mut calls: Vec<_> = others
-            .map(|it| self.sessions.last_call(it.node_id, since))
+            .map(|voter| self.sessions.last_call(voter.node_id, since))
             .collect();
         calls.sort_unstable();
         calls.get(voters.len() / 2).copied()

@@ -109,12 +109,12 @@ pub(crate) fn minority_entry(
     own: &Status,
     statuses: &[(VoterAddress, Option<Status>)],
 ) -> Option<u64> {
-    let all: Option<Vec<_>> = statuses.iter().map(|(_, it)| it.as_ref()).collect();
-    let (members, empty): (Vec<_>, Vec<_>) = all?.into_iter().partition(|it| it.has_quorum);
+    let all: Option<Vec<_>> = statuses.iter().map(|(_, status)| status.as_ref()).collect();
+    let (members, empty): (Vec<_>, Vec<_>) = all?.into_iter().partition(|status| status.has_quorum);
     let lacks_majority =
-        members.len() <= empty.len() && members.iter().all(|it| it.leader.is_none());
-    let entries: Option<Vec<_>> = members.iter().map(|it| it.last_entry).collect();
-    let is_first = empty.iter().all(|it| it.node_id > own.node_id);
+        members.len() <= empty.len() && members.iter().all(|status| status.leader.is_none());
+    let entries: Option<Vec<_>> = members.iter().map(|status| status.last_entry).collect();
+    let is_first = empty.iter().all(|status| status.node_id > own.node_id);
     entries?
         .into_iter()
         .max()
@@ -190,7 +190,8 @@ mod tests {
     #[test]
     fn a_node_without_data_joins_the_cluster_that_exists() {
         let mut member = empty(2);
-        (member.has_quorum, member.cluster_id) = (true, Some("c".to_owned()));
+        member.has_quorum = true;
+        member.cluster_id = Some("c".to_owned());
         member.leader = Some("host3:9093".to_owned());
         let joined = Step::Join {
             cluster_id: "c".to_owned(),

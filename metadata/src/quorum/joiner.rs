@@ -208,20 +208,20 @@ impl Joiner<'_> {
         statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Option<String>, OpenError> {
         let is_kafkas = self.options.directory.has_kafka_settings();
-        let others = || statuses.iter().filter_map(|it| it.1.as_ref());
-        let members = || others().filter(|it| it.has_quorum);
-        if members().count() > 0 && members().all(|it| it.contradicts(is_kafkas)) {
+        let others = || statuses.iter().filter_map(|reply| reply.1.as_ref());
+        let members = || others().filter(|status| status.has_quorum);
+        if members().count() > 0 && members().all(|member| member.contradicts(is_kafkas)) {
             return Err(OpenError::OtherSettingsVersion);
         }
         let forms = matches!(step, Step::Form { .. });
         let minority_entry = minority_entry(own, statuses);
         if let Some(gate) = &self.options.gate {
             // A refusal after the join could leave the quorum without its majority.
-            let newest = members().max_by_key(|it| (it.generation, it.offset));
-            if gate.lacks_authorizer() && newest.is_some_and(|it| it.enforces_acls) {
+            let newest = members().max_by_key(|member| (member.generation, member.offset));
+            if gate.lacks_authorizer() && newest.is_some_and(|member| member.enforces_acls) {
                 return Err(OpenError::NoAuthorizer);
             }
-            let empty = others().filter(|it| !it.has_quorum && it.last_entry.is_none());
+            let empty = others().filter(|status| !status.has_quorum && status.last_entry.is_none());
             let are_all_empty = empty.count() == statuses.len();
             if are_all_empty && !gate.may_stay().await {
                 return Err(OpenError::OtherSettingsVersion);
@@ -234,11 +234,11 @@ impl Joiner<'_> {
                 }
             }
         }
-        let other = others().find(|it| forms && it.has_kafka_settings == Some(!is_kafkas));
-        Ok(other.map(|it| {
+        let other = others().find(|status| forms && status.has_kafka_settings == Some(!is_kafkas));
+        Ok(other.map(|status| {
             format!(
                 "node {} has settings that a new cluster refuses: see its log",
-                it.node_id
+                status.node_id
             )
         }))
     }

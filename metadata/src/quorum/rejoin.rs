@@ -53,9 +53,9 @@ pub(super) fn has_leader(
     statuses: &[(VoterAddress, Option<Status>)],
 ) -> bool {
     statuses.iter().any(|(voter, status)| {
-        status
-            .as_ref()
-            .is_some_and(|it| leads(voter, it) && it.cluster_id.as_deref() == cluster_id)
+        status.as_ref().is_some_and(|status| {
+            leads(voter, status) && status.cluster_id.as_deref() == cluster_id
+        })
     })
 }
 

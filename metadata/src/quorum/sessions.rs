@@ -109,12 +109,14 @@ impl Sessions {
 
     /// Replaces a broker's log ends, and counts how often it has repeated each.
     fn record_ends(&self, id: BrokerId, epoch: i64, mut new: Vec<ReplicaEnd>) {
-        let key = |it: &ReplicaEnd| (it.topic_id, it.partition, it.partition_epoch);
+        let key = |end: &ReplicaEnd| (end.topic_id, end.partition, end.partition_epoch);
         let mut ends = self.ends.lock();
-        if let Some((_, old)) = ends.get(&id).filter(|it| it.0 == epoch) {
-            let old: HashMap<_, _> = old.iter().map(|it| (key(it), it.repeats)).collect();
+        if let Some((_, old)) = ends.get(&id).filter(|stored| stored.0 == epoch) {
+            let old: HashMap<_, _> = old.iter().map(|end| (key(end), end.repeats)).collect();
             for end in &mut new {
-                end.repeats = old.get(&key(end)).map_or(0, |it| it.saturating_add(1));
+                end.repeats = old
+                    .get(&key(end))
+                    .map_or(0, |repeats| repeats.saturating_add(1));
             }
         }
         ends.insert(id, (epoch, new));

@@ -89,12 +89,12 @@ async fn pull(quorum: &Quorum, address: &str) {
         let image = node.image();
         let response = client.call(pull_request(&image), PULL_WAIT + CALL_TIMEOUT);
         let response = response.await.ok();
-        let pulled = response.and_then(|it| apply_pull_response(&it, &image).ok());
+        let pulled = response.and_then(|response| apply_pull_response(&response, &image).ok());
         let pulled = pulled.unwrap_or_default();
         // A node joins a recovered quorum only through a restart.
         if let Some(leader) = pulled
             .leader
-            .filter(|it| it.generation == image.generation())
+            .filter(|leader| leader.generation == image.generation())
         {
             node.stall.leader.send_if_modified(|known| {
                 let is_newer = known.as_ref().is_none_or(|(term, _)| leader.term > *term);
@@ -106,7 +106,7 @@ async fn pull(quorum: &Quorum, address: &str) {
         }
         match pulled
             .image
-            .filter(|it| it.generation() == image.generation())
+            .filter(|pulled_image| pulled_image.generation() == image.generation())
         {
             Some(next) => node.publish_pulled(Arc::new(next)),
             None => quorum.peers.clock.sleep(CHECK_INTERVAL / 5).await,
@@ -123,8 +123,11 @@ async fn step_down(quorum: &Quorum, others: &[VoterAddress]) {
             continue;
         }
         let status = |voter| fetch_status(&quorum.peers, voter, CALL_TIMEOUT);
-        let statuses = join_all(others.iter().map(|it| status(&it.address))).await;
-        let able = statuses.iter().flatten().filter(|it| !it.is_stalled);
+        let statuses = join_all(others.iter().map(|voter| status(&voter.address))).await;
+        let able = statuses
+            .iter()
+            .flatten()
+            .filter(|status| !status.is_stalled);
         if 2 * able.count() > others.len() + 1 {
             tracing::info!("the controller's disk does not respond: another voter takes over");
             quorum.node.hand_over().await;

@@ -70,7 +70,7 @@ pub(crate) async fn open_cluster(
     let lacks_ids = cluster
         .voters
         .iter()
-        .any(|it| it.node_id == VoterAddress::UNKNOWN_ID);
+        .any(|voter| voter.node_id == VoterAddress::UNKNOWN_ID);
     if lacks_ids {
         cluster.voters = voter_ids::find(options, &cluster, &peer_options).await?;
     }
@@ -116,10 +116,16 @@ pub async fn has_legacy_quorum(node_id: BrokerId, cluster: &ClusterOptions, cloc
         ..PeerOptions::default()
     };
     let peers = Peers::new(options, &cluster.voters, clock.clone());
-    let others = cluster.voters.iter().filter(|it| it.node_id != node_id);
+    let others = cluster
+        .voters
+        .iter()
+        .filter(|voter| voter.node_id != node_id);
     let statuses =
-        join_all(others.map(|it| fetch_status(&peers, &it.address, QUESTION_TIMEOUT))).await;
-    statuses.iter().flatten().any(|it| it.contradicts(true))
+        join_all(others.map(|voter| fetch_status(&peers, &voter.address, QUESTION_TIMEOUT))).await;
+    statuses
+        .iter()
+        .flatten()
+        .any(|status| status.contradicts(true))
 }
 
 async fn open_voter(

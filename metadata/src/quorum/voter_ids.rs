@@ -42,7 +42,7 @@ pub(super) async fn find(
     let dir = options.directory.path();
     let is_voter = listed
         .iter()
-        .any(|it| it.node_id == options.directory.node_id());
+        .any(|voter| voter.node_id == options.directory.node_id());
     let stored = parse(
         fs::read_to_string(dir.join(FILE))
             .unwrap_or_default()
@@ -56,7 +56,7 @@ pub(super) async fn find(
         let copy = listener
             .as_fd()
             .try_clone_to_owned()
-            .and_then(|it| TcpListener::from_std(it.into()));
+            .and_then(|descriptor| TcpListener::from_std(descriptor.into()));
         let copy = copy.map_err(OpenError::raft)?;
         PeerServer::start(
             copy,
@@ -101,13 +101,16 @@ pub(super) async fn store(dir: &Path, voters: Vec<VoterAddress>) {
         .collect::<Vec<_>>()
         .join("\n");
     let written = tokio::task::spawn_blocking(move || {
-        if !fs::read_to_string(&path).is_ok_and(|it| it == text) {
+        if !fs::read_to_string(&path).is_ok_and(|stored| stored == text) {
             fs::write(&path, text)?;
         }
         File::open(path)?.sync_all()?;
         File::open(dir)?.sync_all()
     });
-    if let Err(error) = written.await.unwrap_or_else(|it| Err(io::Error::other(it))) {
+    if let Err(error) = written
+        .await
+        .unwrap_or_else(|error| Err(io::Error::other(error)))
+    {
         tracing::warn!(%error, "cannot store the voters' ids: the next start will ask the other voters for them");
     }
 }
@@ -116,25 +119,28 @@ pub(super) async fn store(dir: &Path, voters: Vec<VoterAddress>) {
 async fn ask(peers: &Peers, listed: &[VoterAddress]) -> (Vec<VoterAddress>, Vec<VoterAddress>) {
     let unknown = listed
         .iter()
-        .filter(|it| it.node_id == VoterAddress::UNKNOWN_ID);
-    let addresses: Vec<_> = unknown.map(|it| it.address.clone()).collect();
+        .filter(|voter| voter.node_id == VoterAddress::UNKNOWN_ID);
+    let addresses: Vec<_> = unknown.map(|voter| voter.address.clone()).collect();
     let statuses = join_all(
         addresses
             .iter()
-            .map(|it| fetch_status(peers, it, STATUS_TIMEOUT)),
+            .map(|address| fetch_status(peers, address, STATUS_TIMEOUT)),
     )
     .await;
     let seen = addresses.into_iter().filter_map(|address| {
         let node_id = BrokerId(peers.client(&address).peer()?.node_id);
         Some(VoterAddress { node_id, address })
     });
-    let member = statuses.into_iter().flatten().find(|it| it.has_quorum);
-    let voters = member.map(|it| it.voters).unwrap_or_default();
+    let member = statuses
+        .into_iter()
+        .flatten()
+        .find(|status| status.has_quorum);
+    let voters = member.map(|member| member.voters).unwrap_or_default();
     (seen.collect(), parse(voters.iter().map(String::as_str)))
 }
 
 fn parse<'a>(voters: impl Iterator<Item = &'a str>) -> Vec<VoterAddress> {
-    voters.filter_map(|it| it.parse().ok()).collect()
+    voters.filter_map(|voter| voter.parse().ok()).collect()
 }
 
 /// Why the list of voters is incomplete.
@@ -149,7 +155,7 @@ fn complete(listed: &[VoterAddress], known: &[VoterAddress]) -> Result<Vec<Voter
     let mut ids = BTreeSet::new();
     let with_id = |voter: &VoterAddress| {
         let mut all = [voter].into_iter().chain(known);
-        match all.find(|it| it.address == voter.address && it.node_id.0 >= 0) {
+        match all.find(|candidate| candidate.address == voter.address && candidate.node_id.0 >= 0) {
             None => Err(Gap::Silent(voter.address.clone())),
             Some(found) if ids.insert(found.node_id) => Ok(found.clone()),
             Some(found) => Err(Gap::Duplicate(found.node_id)),

@@ -109,7 +109,7 @@ impl RaftNode {
         if reachability == Reachability::Refused {
             tracing::warn!(
                 leader = known.current_leader,
-                node = leader.peer().map(|it| it.node_id),
+                node = leader.peer().map(|peer| peer.node_id),
                 "the controller's process is gone: electing a new controller"
             );
             self.take_over(known).await;

@@ -124,7 +124,8 @@ fn apply_entries(from: &mut Reader<'_>, image: &Image) -> Result<Option<Image>, 
             // Skip an inconsistent entry, as the voters did.
             let _ = delta.replay_all(&batch.0);
         }
-        (offset, epoch) = (index, entry.log_id.leader_id.term);
+        offset = index;
+        epoch = entry.log_id.leader_id.term;
     }
     Ok((offset > image.offset()).then(|| delta.finish(offset, epoch)))
 }

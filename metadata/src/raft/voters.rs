@@ -171,14 +171,15 @@ impl RaftNode {
             if !matches!(self.leadership(), Leadership::Here(_)) {
                 return Err(RequestError::NotController);
             }
-            others.retain(|it| it.votes && it.raft_id != raft_id);
+            others.retain(|voter| voter.votes && voter.raft_id != raft_id);
             let remaining = others.len();
-            others.retain(|it| it.heard_ago.is_none_or(|ago| ago > waited));
+            others.retain(|voter| voter.heard_ago.is_none_or(|ago| ago > waited));
             if 2 * others.len() < remaining {
                 return Ok(());
             }
             if waited >= MAJORITY_TIMEOUT {
-                let silent = Vec::from_iter(others.iter().filter_map(|it| Some(it.node_id?.0)));
+                let silent =
+                    Vec::from_iter(others.iter().filter_map(|voter| Some(voter.node_id?.0)));
                 return Err(RequestError::InvalidRequest(format!(
                     "the metadata quorum would have no majority without node {id}: first start or remove the voters {silent:?}, which do not respond"
                 )));

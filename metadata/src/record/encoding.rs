@@ -36,13 +36,13 @@ use crate::record::{
 /// possible.
 fn version_of(record: &Record) -> u64 {
     match record {
-        Record::Partition(it) => partition::version(it),
-        Record::PartitionChange(it) => partition::change_version(it),
-        Record::KeptTopic(it) if it.had_acls => 3,
-        Record::KeptTopic(it) if it.import.is_some() => 2,
-        Record::KeptTopic(it) => it.has_new_fields().into(),
-        Record::RetentionHold(it) => it.delays_compaction.into(),
-        Record::TopicImport(_, Some(it)) => it.version(),
+        Record::Partition(record) => partition::version(record),
+        Record::PartitionChange(change) => partition::change_version(change),
+        Record::KeptTopic(kept) if kept.had_acls => 3,
+        Record::KeptTopic(kept) if kept.import.is_some() => 2,
+        Record::KeptTopic(kept) => kept.has_new_fields().into(),
+        Record::RetentionHold(hold) => hold.delays_compaction.into(),
+        Record::TopicImport(_, Some(copy)) => copy.version(),
         _ => 0,
     }
 }
@@ -100,64 +100,64 @@ fn decode_record(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {
 
 fn encode_fields(record: &Record, out: &mut Writer) {
     match record {
-        Record::RegisterBroker(it) => encode_broker(it, out),
-        Record::BrokerRegistrationChange(it) => encode_change(it, out),
-        Record::BrokerLeaderships(it) => out.varint(it.broker_id.0.into()),
-        Record::AccessControlEntry(it) | Record::RemoveAccessControlEntry(it) => {
-            acl::encode(it, out)
+        Record::RegisterBroker(broker) => encode_broker(broker, out),
+        Record::BrokerRegistrationChange(change) => encode_change(change, out),
+        Record::BrokerLeaderships(leaderships) => out.varint(leaderships.broker_id.0.into()),
+        Record::AccessControlEntry(entry) | Record::RemoveAccessControlEntry(entry) => {
+            acl::encode(entry, out)
         }
-        Record::Topic(it) => {
-            out.str(it.name.as_str());
-            out.uuid(it.topic_id.0);
+        Record::Topic(topic) => {
+            out.str(topic.name.as_str());
+            out.uuid(topic.topic_id.0);
         }
-        Record::Partition(it) => partition::encode(it, out),
-        Record::PartitionChange(it) => partition::encode_change(it, out),
-        Record::RemoveTopic(it) => out.uuid(it.topic_id.0),
-        Record::Config(it) => {
-            out.u8(it.resource.kind.id().cast_unsigned());
-            out.str(&it.resource.name);
-            out.str(&it.name);
-            out.opt_str(it.value.as_deref());
+        Record::Partition(record) => partition::encode(record, out),
+        Record::PartitionChange(change) => partition::encode_change(change, out),
+        Record::RemoveTopic(removal) => out.uuid(removal.topic_id.0),
+        Record::Config(config) => {
+            out.u8(config.resource.kind.id().cast_unsigned());
+            out.str(&config.resource.name);
+            out.str(&config.name);
+            out.opt_str(config.value.as_deref());
         }
-        Record::ClientQuota(it) => quota::encode(it, out),
-        Record::FeatureLevel(it) => {
-            out.str(&it.name);
-            out.varint(it.level.into());
+        Record::ClientQuota(record) => quota::encode(record, out),
+        Record::FeatureLevel(feature) => {
+            out.str(&feature.name);
+            out.varint(feature.level.into());
         }
-        Record::UnregisterBroker(it) => {
-            out.varint(it.broker_id.0.into());
-            out.varint(it.broker_epoch);
+        Record::UnregisterBroker(broker) => {
+            out.varint(broker.broker_id.0.into());
+            out.varint(broker.broker_epoch);
         }
-        Record::UserScramCredential(it) => scram::encode(it, out),
-        Record::BrokerDrain(it) => {
-            out.varint(it.broker_id.0.into());
-            out.bool(it.is_draining);
+        Record::UserScramCredential(credential) => scram::encode(credential, out),
+        Record::BrokerDrain(drain) => {
+            out.varint(drain.broker_id.0.into());
+            out.bool(drain.is_draining);
         }
-        Record::Balance(it) => out.varint(it.request.unwrap_or(-1)),
-        Record::BrokerHealth(it) => health::encode(it, out),
-        Record::BrokerRetention(it) => history::encode_default(it, out),
-        Record::KeptTopic(it) => history::encode_topic(it, out),
-        Record::RetentionHold(it) => history::encode_hold(it, out),
-        Record::HideRecords(it) => history::encode_hide(it, out),
-        Record::Import(it) => import::encode(it.as_deref(), out),
-        Record::CopiedAcls(it) => import::encode_acls(it, out),
-        Record::TopicImport(id, it) => import::encode_topic(*id, it.as_deref(), out),
+        Record::Balance(balance) => out.varint(balance.request.unwrap_or(-1)),
+        Record::BrokerHealth(record) => health::encode(record, out),
+        Record::BrokerRetention(record) => history::encode_default(record, out),
+        Record::KeptTopic(kept) => history::encode_topic(kept, out),
+        Record::RetentionHold(hold) => history::encode_hold(hold, out),
+        Record::HideRecords(hide) => history::encode_hide(hide, out),
+        Record::Import(record) => import::encode(record.as_deref(), out),
+        Record::CopiedAcls(acls) => import::encode_acls(acls, out),
+        Record::TopicImport(id, copy) => import::encode_topic(*id, copy.as_deref(), out),
         Record::TopicPromoted(id, at_ms) => import::encode_promotion(*id, *at_ms, out),
         Record::EndUndo(key) => history::encode_key(*key, out),
-        Record::BrokerDefaults(it) => history::encode_defaults(it, out),
-        Record::Rewind(it) => rewind::encode(it, out),
-        Record::KeptOutcome(it) => rewind::encode_outcome(it, out),
-        Record::RestoredTopic(it) => rewind::encode_restored(it, out),
+        Record::BrokerDefaults(defaults) => history::encode_defaults(defaults, out),
+        Record::Rewind(record) => rewind::encode(record, out),
+        Record::KeptOutcome(outcome) => rewind::encode_outcome(outcome, out),
+        Record::RestoredTopic(restored) => rewind::encode_restored(restored, out),
         Record::AbandonReplicas(id, index) => rewind::encode_partition(*id, *index, out),
-        Record::Generation(it) => out.uvarint(it.generation),
-        Record::Bucket(it) => {
-            out.uuid(it.id);
-            out.str(&it.url);
+        Record::Generation(record) => out.uvarint(record.generation),
+        Record::Bucket(bucket) => {
+            out.uuid(bucket.id);
+            out.str(&bucket.url);
         }
-        Record::ProducerIds(it) => {
-            out.varint(it.broker_id.0.into());
-            out.varint(it.broker_epoch);
-            out.varint(it.next_producer_id);
+        Record::ProducerIds(block) => {
+            out.varint(block.broker_id.0.into());
+            out.varint(block.broker_epoch);
+            out.varint(block.next_producer_id);
         }
     }
 }
@@ -244,27 +244,27 @@ fn decode_history(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Re
     })
 }
 
-fn encode_change(it: &BrokerRegistrationChangeRecord, out: &mut Writer) {
-    out.varint(it.broker_id.0.into());
-    out.varint(it.broker_epoch);
-    out.u8(tri_state(it.fenced));
-    out.u8(tri_state(it.in_controlled_shutdown));
+fn encode_change(change: &BrokerRegistrationChangeRecord, out: &mut Writer) {
+    out.varint(change.broker_id.0.into());
+    out.varint(change.broker_epoch);
+    out.u8(tri_state(change.fenced));
+    out.u8(tri_state(change.in_controlled_shutdown));
 }
 
-fn encode_broker(it: &RegisterBrokerRecord, out: &mut Writer) {
-    out.varint(it.broker_id.0.into());
-    out.varint(it.broker_epoch);
-    out.uuid(it.incarnation_id);
-    out.list(it.listeners.iter(), |listener, out| {
+fn encode_broker(broker: &RegisterBrokerRecord, out: &mut Writer) {
+    out.varint(broker.broker_id.0.into());
+    out.varint(broker.broker_epoch);
+    out.uuid(broker.incarnation_id);
+    out.list(broker.listeners.iter(), |listener, out| {
         out.str(&listener.name);
         out.str(&listener.host);
         out.uvarint(listener.port.into());
         out.varint(listener.security_protocol.id().into());
     });
-    out.opt_str(it.rack.as_deref());
-    out.bool(it.fenced);
-    out.list(it.log_dirs.iter(), |dir, out| out.uuid(*dir));
-    out.list(it.features.iter(), |feature, out| {
+    out.opt_str(broker.rack.as_deref());
+    out.bool(broker.fenced);
+    out.list(broker.log_dirs.iter(), |dir, out| out.uuid(*dir));
+    out.list(broker.features.iter(), |feature, out| {
         out.str(&feature.name);
         out.varint(feature.min.into());
         out.varint(feature.max.into());

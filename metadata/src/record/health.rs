@@ -46,7 +46,7 @@ impl BrokerHealth {
     /// Returns what the broker can do for a partition.
     pub fn fitness(&self, partition: (TopicId, i32)) -> Fitness {
         let listed = self.on_bad_disks.as_ref();
-        if self.has_bad_disk() && listed.is_none_or(|it| it.contains(&partition)) {
+        if self.has_bad_disk() && listed.is_none_or(|partitions| partitions.contains(&partition)) {
             Fitness::Unwritable
         } else if self.is_unreachable {
             Fitness::Unreachable

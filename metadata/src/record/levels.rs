@@ -15,56 +15,58 @@ impl Record {
     /// `SHARE_VERSION`. With such a setting, an older version would refuse all other changes to
     /// the group or topic.
     pub(crate) fn share_setting(&self, level: i16) -> Option<&str> {
-        let Self::Config(it) = self else { return None };
-        let value = it.value.as_deref()?.trim();
-        let is_for_dead_letters = it.name.starts_with("errors.deadletterqueue.");
-        let is_new = match it.resource.kind {
-            ConfigResourceType::Group => is_for_dead_letters || it.name.starts_with("share."),
+        let Self::Config(config) = self else {
+            return None;
+        };
+        let value = config.value.as_deref()?.trim();
+        let is_for_dead_letters = config.name.starts_with("errors.deadletterqueue.");
+        let is_new = match config.resource.kind {
+            ConfigResourceType::Group => is_for_dead_letters || config.name.starts_with("share."),
             ConfigResourceType::Topic => is_for_dead_letters && value.eq_ignore_ascii_case("true"),
             ConfigResourceType::Broker | ConfigResourceType::ClientMetrics => false,
         };
         let required = if is_for_dead_letters { 2 } else { 1 };
-        (is_new && level < required).then_some(&it.name)
+        (is_new && level < required).then_some(&config.name)
     }
 
     /// Returns the level of `METADATA_VERSION` that the cluster needs for this record.
     pub(crate) fn required_level(&self) -> i16 {
         match self {
             // An older version would neither convert the topic nor delete its table.
-            Self::Config(it) if it.name == "strandline.table.format" => {
-                i16::from(it.value.as_ref().is_some_and(|v| v.trim() != "none"))
+            Self::Config(config) if config.name == "strandline.table.format" => {
+                i16::from(config.value.as_ref().is_some_and(|v| v.trim() != "none"))
             }
             // An older version would write the rows without these columns.
-            Self::Config(it)
+            Self::Config(config)
                 if needs_table_format_2(
-                    &it.name,
-                    it.value.as_deref().unwrap_or_default().trim(),
+                    &config.name,
+                    config.value.as_deref().unwrap_or_default().trim(),
                 ) =>
             {
                 HISTORY_LEVEL
             }
             // An older version would end the topic's tiering, or ignore the compression.
-            Self::Config(it)
+            Self::Config(config)
                 if [TIERED_COMPACTION, "strandline.cold.compression"]
-                    .contains(&it.name.as_str())
-                    && it.value.as_ref().is_some_and(|v| v.trim() != "none") =>
+                    .contains(&config.name.as_str())
+                    && config.value.as_ref().is_some_and(|v| v.trim() != "none") =>
             {
                 HISTORY_LEVEL
             }
             // An older version would refuse all other changes to the topic's settings.
-            Self::Config(it)
+            Self::Config(config)
                 if [
                     "strandline.replication.path",
                     "strandline.table.iceberg.name",
                 ]
-                .contains(&&*it.name)
-                    && it.value.is_some() =>
+                .contains(&&*config.name)
+                    && config.value.is_some() =>
             {
                 REWIND_LEVEL
             }
-            Self::KeptTopic(it) if it.has_new_fields() => REWIND_LEVEL,
-            Self::RetentionHold(it) if it.delays_compaction => REWIND_LEVEL,
-            Self::TopicImport(_, Some(it)) if it.has_new_fields() => REWIND_LEVEL,
+            Self::KeptTopic(kept) if kept.has_new_fields() => REWIND_LEVEL,
+            Self::RetentionHold(hold) if hold.delays_compaction => REWIND_LEVEL,
+            Self::TopicImport(_, Some(copy)) if copy.has_new_fields() => REWIND_LEVEL,
             _ => kind_of(self).level,
         }
     }

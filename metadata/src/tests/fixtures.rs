@@ -140,7 +140,9 @@ pub(crate) fn acl(text: &str) -> Acl {
     let entry = AclEntry {
         principal: words[1].to_owned(),
         host: words[2].to_owned(),
-        operation: operations.find(|it| it.name() == operation).unwrap(),
+        operation: operations
+            .find(|candidate| candidate.name() == operation)
+            .unwrap(),
         permission: if sign == "+" {
             Permission::Allow
         } else {
@@ -154,7 +156,7 @@ pub(crate) fn acl(text: &str) -> Acl {
 pub(crate) fn with_acls(acls: &[&str]) -> Image {
     let records: Vec<_> = acls
         .iter()
-        .map(|it| Record::AccessControlEntry(acl(it)))
+        .map(|text| Record::AccessControlEntry(acl(text)))
         .collect();
     apply(&Image::empty(CLUSTER), &records)
 }
@@ -176,7 +178,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
     });
     prop_oneof![
         "[a-c]{0,3}…? User:[a-c] [*] [+-](All|Read)"
-            .prop_map(|it| Record::AccessControlEntry(acl(&it))),
+            .prop_map(|text| Record::AccessControlEntry(acl(&text))),
         (any::<u128>(), text()).prop_map(|(id, url)| {
             let id = Uuid::from_u128(id);
             Record::Bucket(BucketRecord { id, url })

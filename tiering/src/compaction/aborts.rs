@@ -13,11 +13,12 @@ pub(crate) struct Aborts(BTreeMap<(ProducerId, Offset), AbortedTransaction>);
 
 impl Aborts {
     pub(crate) fn extend(&mut self, aborted: &[AbortedTransaction]) {
-        self.0.extend(
-            aborted
-                .iter()
-                .map(|it| ((it.producer_id, it.last_offset), *it)),
-        );
+        self.0.extend(aborted.iter().map(|transaction| {
+            (
+                (transaction.producer_id, transaction.last_offset),
+                *transaction,
+            )
+        }));
     }
 
     /// Returns the aborted transaction of a data batch or a marker.

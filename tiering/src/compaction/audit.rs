@@ -43,9 +43,9 @@ impl Evidence {
             .filter(|_| header.last_offset() < horizons.trusted_end);
         if horizon.is_some_and(|ms| ms <= horizons.passed_ms) {
             match scope.open(batch).filter(|_| !is_marker) {
-                Some(open) => {
-                    drop(open.each(|it| expired += i32::from(it.key.is_some() && !it.has_value)))
-                }
+                Some(open) => drop(open.each(|record| {
+                    expired += i32::from(record.key.is_some() && !record.has_value)
+                })),
                 None => expired = header.record_count * i32::from(is_marker),
             }
         }
@@ -74,7 +74,7 @@ impl Audit {
             return broken("a batch must keep its offsets, its epoch and its producer");
         }
         let all = old.record_count;
-        let kept = new.map_or(0, |it| it.record_count);
+        let kept = new.map_or(0, |header| header.record_count);
         let is_marker = old.attributes.is_control();
         let live = all - evidence.overwritten;
         let (allowed, rule) = if evidence.is_undecided {
@@ -114,12 +114,19 @@ pub(crate) fn check_replacement(before: &Manifest, after: &Manifest) -> Result<(
         .ok_or(Violation::Compaction(before.log_start_offset, rule))
 }
 
-fn identity(it: &BatchHeader) -> impl PartialEq + use<> {
-    let kind = (it.attributes.is_control(), it.attributes.is_transactional());
-    let producer = (it.producer_id, it.producer_epoch, it.base_sequence);
+fn identity(header: &BatchHeader) -> impl PartialEq + use<> {
+    let kind = (
+        header.attributes.is_control(),
+        header.attributes.is_transactional(),
+    );
+    let producer = (
+        header.producer_id,
+        header.producer_epoch,
+        header.base_sequence,
+    );
     (
-        it.base_offset..it.next_offset(),
-        it.partition_leader_epoch,
+        header.base_offset..header.next_offset(),
+        header.partition_leader_epoch,
         kind,
         producer,
     )

@@ -37,13 +37,13 @@ impl<'a> Download<'a> {
         let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
         let tail = entry.log_bytes..entry.object_bytes;
         let of = Arc::clone(&segment.entry);
-        let batches = successors(Some(run_from(entry, 0)), move |it| {
-            Some(run_from(&of, it.end))
+        let batches = successors(Some(run_from(entry, 0)), move |previous| {
+            Some(run_from(&of, previous.end))
         });
         let ranges = [tail]
             .into_iter()
-            .chain(batches.take_while(|it| !it.is_empty()));
-        ranges.map(move |it| (segment.clone(), it))
+            .chain(batches.take_while(|range| !range.is_empty()));
+        ranges.map(move |range| (segment.clone(), range))
     }
 
     /// Reads the tail of the object.
@@ -63,8 +63,8 @@ impl<'a> Download<'a> {
     ) -> Result<Self, TieringError> {
         let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
         let range = entry.log_bytes..entry.object_bytes;
-        let tail = read(bucket, prefetch, &segment, range, |it| {
-            segment.parse_tail(&it)
+        let tail = read(bucket, prefetch, &segment, range, |bytes| {
+            segment.parse_tail(&bytes)
         })
         .await?;
         Ok(Self {
@@ -116,7 +116,7 @@ async fn read<T>(
     check: impl Fn(Bytes) -> Result<T, DecodeError>,
 ) -> Result<T, TieringError> {
     let early = prefetch.take(segment, &range).await;
-    let early = early.filter(|it| range.start + it.len() as u64 == range.end);
+    let early = early.filter(|bytes| range.start + bytes.len() as u64 == range.end);
     if let Some(Ok(checked)) = early.map(&check) {
         return Ok(checked);
     }

@@ -38,7 +38,7 @@ impl NewSegment {
         self.next_offset = header.next_offset();
         self.max_timestamp = self.max_timestamp.max(Some(header.max_timestamp));
         self.aborted
-            .extend(aborted.filter(|it| it.last_offset == header.base_offset));
+            .extend(aborted.filter(|transaction| transaction.last_offset == header.base_offset));
     }
 
     /// Adds the batches of a whole segment object, which must begin where the piece ends.
@@ -74,10 +74,12 @@ impl NewSegment {
 
     /// Returns the piece up to `next_offset` with the leader epochs of `old`, and begins the next one.
     pub(crate) fn split_off(&mut self, next_offset: Offset, old: &[SegmentEntry]) -> Self {
-        let all = old.iter().flat_map(|it| &it.epochs).copied();
-        let mut epochs: Vec<_> = all.filter(|it| it.start_offset < next_offset).collect();
+        let all = old.iter().flat_map(|entry| &entry.epochs).copied();
+        let mut epochs: Vec<_> = all
+            .filter(|start| start.start_offset < next_offset)
+            .collect();
         epochs.dedup_by(|later, earlier| later.epoch <= earlier.epoch);
-        let begun = epochs.partition_point(|it| it.start_offset <= self.base_offset);
+        let begun = epochs.partition_point(|start| start.start_offset <= self.base_offset);
         epochs.drain(..begun.saturating_sub(1));
         if let Some(first) = epochs.first_mut() {
             first.start_offset = first.start_offset.max(self.base_offset);

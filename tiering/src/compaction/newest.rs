@@ -75,18 +75,25 @@ impl NewestRecords {
                 buffer: vec![0; buffer_bytes],
                 at: buffer_bytes,
             };
-            heads.extend(reader.next(&self.file)?.map(|it| Reverse((it, index))));
+            heads.extend(
+                reader
+                    .next(&self.file)?
+                    .map(|entry| Reverse((entry, index))),
+            );
             readers.push(reader);
         }
         let mut previous = None;
         while let Some(Reverse((entry, index))) = heads.pop() {
-            if let Some((_, number)) = previous.replace(entry).filter(|it| it.0 == entry.0) {
+            if let Some((_, number)) = previous
+                .replace(entry)
+                .filter(|earlier| earlier.0 == entry.0)
+            {
                 dead.insert(number)?;
             }
             heads.extend(
                 readers[index]
                     .next(&self.file)?
-                    .map(|it| Reverse((it, index))),
+                    .map(|entry| Reverse((entry, index))),
             );
         }
         Ok(self.file_bytes())
@@ -96,10 +103,14 @@ impl NewestRecords {
     fn reduce(&mut self, dead: &mut DeadRecords) -> io::Result<()> {
         self.entries
             .sort_unstable_by_key(|(hash, number)| (*hash, Reverse(*number)));
-        for pair in self.entries.windows(2).filter(|it| it[0].0 == it[1].0) {
+        for pair in self
+            .entries
+            .windows(2)
+            .filter(|pair| pair[0].0 == pair[1].0)
+        {
             dead.insert(pair[1].1)?;
         }
-        self.entries.dedup_by_key(|it| it.0);
+        self.entries.dedup_by_key(|entry| entry.0);
         Ok(())
     }
 

@@ -49,11 +49,11 @@ pub(crate) fn plan(
     policy: CompactionPolicy,
     now_ms: i64,
 ) -> CompactionPlan {
-    let clean_bytes = all_bytes.saturating_sub(dirty.iter().map(|it| it.log_bytes).sum());
-    let allowed = &dirty[..dirty.partition_point(|it| it.last_offset < policy.limit)];
+    let clean_bytes = all_bytes.saturating_sub(dirty.iter().map(|entry| entry.log_bytes).sum());
+    let allowed = &dirty[..dirty.partition_point(|entry| entry.last_offset < policy.limit)];
     let [all, limited] =
-        [dirty, allowed].map(|it| unlimited(cleaning, it, clean_bytes, policy, now_ms));
-    let due_end = limited.due_end.filter(|it| *it <= policy.limit);
+        [dirty, allowed].map(|entries| unlimited(cleaning, entries, clean_bytes, policy, now_ms));
+    let due_end = limited.due_end.filter(|end| *end <= policy.limit);
     CompactionPlan {
         due_end,
         is_held: all.due_end.is_some() && due_end.is_none(),
@@ -69,16 +69,17 @@ fn unlimited(
     now_ms: i64,
 ) -> CompactionPlan {
     // A timestamp in the future must not stop compaction.
-    let age_ms =
-        |it: &SegmentEntry| now_ms.saturating_sub(it.retention_timestamp().min(it.created_ms));
+    let age_ms = |entry: &SegmentEntry| {
+        now_ms.saturating_sub(entry.retention_timestamp().min(entry.created_ms))
+    };
     let ripe = dirty
         .iter()
-        .take_while(|it| policy.min_lag_ms == 0 || age_ms(it) >= policy.min_lag_ms);
-    let dirty_bytes: u64 = ripe.clone().map(|it| it.log_bytes).sum();
+        .take_while(|entry| policy.min_lag_ms == 0 || age_ms(entry) >= policy.min_lag_ms);
+    let dirty_bytes: u64 = ripe.clone().map(|entry| entry.log_bytes).sum();
     let dirty_ratio = dirty_bytes as f64 / (clean_bytes + dirty_bytes).max(1) as f64;
     let waited_ms = ripe
         .clone()
-        .map(|it| now_ms.saturating_sub(it.created_ms))
+        .map(|entry| now_ms.saturating_sub(entry.created_ms))
         .max();
     let overdue_ms = waited_ms.map_or(0, |ms| ms.saturating_sub(policy.max_wait_ms).max(0));
     let due_end = if overdue_ms > 0 || dirty_ratio > policy.min_dirty_ratio {

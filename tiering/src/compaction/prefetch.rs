@@ -47,32 +47,33 @@ impl Prefetch {
         let wanted = order(segment, range);
         while let Some((_, skipped)) = self
             .running
-            .pop_front_if(|(it, _)| order(&it.0, &it.1) < wanted)
+            .pop_front_if(|(request, _)| order(&request.0, &request.1) < wanted)
         {
             skipped.abort();
         }
         while self
             .upcoming
-            .pop_front_if(|it| order(&it.0, &it.1) < wanted)
+            .pop_front_if(|request| order(&request.0, &request.1) < wanted)
             .is_some()
         {}
         self.fill();
-        let is_wanted = |it: &Request| it.0.entry.uuid == segment.entry.uuid && it.1 == *range;
-        let taken = self.running.pop_front_if(|it| is_wanted(&it.0));
+        let is_wanted =
+            |request: &Request| request.0.entry.uuid == segment.entry.uuid && request.1 == *range;
+        let taken = self.running.pop_front_if(|running| is_wanted(&running.0));
         self.fill();
         taken?.1.join().await?.ok()?
     }
 
     fn fill(&mut self) {
-        let size = |it: &Request| it.1.end - it.1.start;
-        let mut bytes: u64 = self.running.iter().map(|it| size(&it.0)).sum();
+        let size = |request: &Request| request.1.end - request.1.start;
+        let mut bytes: u64 = self.running.iter().map(|running| size(&running.0)).sum();
         while let Some(bucket) = self
             .bucket
             .clone()
             .filter(|_| self.running.len() < MAX_REQUESTS)
             && let Some(next) = self
                 .upcoming
-                .pop_front_if(|it| bytes + size(it) <= self.max_bytes)
+                .pop_front_if(|request| bytes + size(request) <= self.max_bytes)
         {
             bytes += size(&next);
             let (segment, range) = next.clone();
@@ -85,7 +86,7 @@ impl Prefetch {
 
 impl Drop for Prefetch {
     fn drop(&mut self) {
-        self.running.iter().for_each(|it| it.1.abort());
+        self.running.iter().for_each(|running| running.1.abort());
     }
 }
 

@@ -122,7 +122,11 @@ impl Scan {
             self.current.numbers.end += 1;
             self.current.needs_filter |= record.key.is_some() && !record.has_value;
             if let Some(key) = record.key.filter(|_| inserted.is_ok()) {
-                let hash = self.share.hashers.each_ref().map(|it| it.hash_one(key));
+                let hash = self
+                    .share
+                    .hashers
+                    .each_ref()
+                    .map(|hasher| hasher.hash_one(key));
                 if hash[1] % self.share.count == self.share.index {
                     inserted = self.newest.insert((hash, number), &mut self.dead);
                 }

@@ -40,8 +40,10 @@ pub async fn partition_prefixes(
         Err(InspectError::Bucket(error)) => return Err(error),
         found => found.unwrap_or_default().partitions.into_iter(),
     };
-    let own = found.filter(|it| it.cluster_id == cluster_id);
-    Ok(own.map(|it| (it.topic_id, it.partition)).collect())
+    let own = found.filter(|partition| partition.cluster_id == cluster_id);
+    Ok(own
+        .map(|partition| (partition.topic_id, partition.partition))
+        .collect())
 }
 
 /// Lists the bucket level by level, down to the prefixes of the partitions.

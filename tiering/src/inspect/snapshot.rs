@@ -87,7 +87,7 @@ impl Snapshot {
                 self.manifest
                     .producer_parts()
                     .iter()
-                    .map(|it| it.relative()),
+                    .map(|part| part.relative()),
             )
             .collect()
     }

@@ -272,7 +272,7 @@ impl Chain {
         // because the search for forks trusts it.
         let mut superseded = head.manifest.superseded.iter();
         let awaits_pruning =
-            !head.manifest.deleted && superseded.any(|it| it.number == next.number);
+            !head.manifest.deleted && superseded.any(|superseded| superseded.number == next.number);
         if head.manifest.number > next.number
             && is_ours
             && !awaits_pruning

@@ -197,7 +197,8 @@ pub(crate) mod tests {
         let bytes = manifest().encode();
         assert_eq!(Manifest::decode("k", &bytes).unwrap(), manifest());
         let mut newer = bytes.to_vec();
-        (newer[9], newer[11]) = (5, 4);
+        newer[9] = 5;
+        newer[11] = 4;
         assert!(matches!(
             Manifest::decode("k", &newer),
             Err(TieringError::Version { version: 5, .. })

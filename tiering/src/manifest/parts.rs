@@ -26,7 +26,7 @@ impl ProducerPart {
     pub(crate) fn is_name(relative: &str) -> bool {
         relative
             .strip_prefix(FOLDER)
-            .is_some_and(|it| it.parse::<Uuid>().is_ok())
+            .is_some_and(|uuid| uuid.parse::<Uuid>().is_ok())
     }
 
     pub(crate) fn encode_all(parts: &[Self], out: &mut BytesMut) {
@@ -59,8 +59,8 @@ impl Manifest {
 
     pub(super) fn parse_producer_parts(&self) -> Result<Vec<ProducerPart>, DecodeError> {
         let field = self.tagged.get(PRODUCERS_TAG);
-        field.map_or(Ok(Vec::new()), |it| {
-            ProducerPart::decode_all(&mut Reader::new(it))
+        field.map_or(Ok(Vec::new()), |bytes| {
+            ProducerPart::decode_all(&mut Reader::new(bytes))
         })
     }
 
@@ -70,11 +70,12 @@ impl Manifest {
         if old == parts {
             return;
         }
-        let unused = old.iter().filter(|it| !parts.contains(it));
-        self.pending_deletes.extend(unused.map(|it| PendingDelete {
-            relative: it.relative(),
-            due_ms,
-        }));
+        let unused = old.iter().filter(|part| !parts.contains(part));
+        self.pending_deletes
+            .extend(unused.map(|part| PendingDelete {
+                relative: part.relative(),
+                due_ms,
+            }));
         self.tagged.remove(PRODUCERS_TAG);
         if !parts.is_empty() {
             let mut field = BytesMut::new();

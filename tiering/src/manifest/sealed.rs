@@ -336,7 +336,9 @@ impl SealedLists {
         };
         let mut manifest = Manifest::decode(&key, &bytes)?;
         // An older manifest may also have segments that have expired since.
-        manifest.inline.retain(|it| it.last_offset <= last_offset);
+        manifest
+            .inline
+            .retain(|entry| entry.last_offset <= last_offset);
         manifest
             .inline
             .drain(..manifest.inline.len().saturating_sub(pointer.count as usize));

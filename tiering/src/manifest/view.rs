@@ -74,7 +74,7 @@ impl ManifestView {
         let bound = |list: &SealedPointer| list.min_timestamp.min(list.max_timestamp);
         let sealed = list.map(|list| {
             list.first()
-                .map_or(bound(list), |it| it.retention_timestamp)
+                .map_or(bound(list), |first| first.retention_timestamp)
         });
         sealed.or(entry.map(SegmentEntry::retention_timestamp))
     }
@@ -187,28 +187,31 @@ impl ManifestView {
         &self,
         from: Offset,
     ) -> Result<Option<SegmentEntry>, TieringError> {
-        let rank = |it: &SegmentEntry| (it.max_timestamp, Reverse(it.base_offset));
+        let rank = |entry: &SegmentEntry| (entry.max_timestamp, Reverse(entry.base_offset));
         let best_of = |entries: &[SegmentEntry], known: Option<SegmentEntry>| {
-            let fits = |it: &&SegmentEntry| {
-                it.base_offset >= from && it.records != Some(0) && it.max_timestamp >= 0
+            let fits = |entry: &&SegmentEntry| {
+                entry.base_offset >= from && entry.records != Some(0) && entry.max_timestamp >= 0
             };
             entries
                 .iter()
                 .filter(fits)
                 .chain(&known)
-                .max_by_key(|it| rank(it))
+                .max_by_key(|entry| rank(entry))
                 .cloned()
         };
         let mut best = best_of(&self.manifest.inline, None);
         // The newest timestamps come first, so that the older lists need no request.
-        let bound = |it: &SealedPointer| (it.max_timestamp, Reverse(it.base_offset));
+        let bound = |list: &SealedPointer| (list.max_timestamp, Reverse(list.base_offset));
         let lists = self.manifest.sealed.iter();
         let mut lists: Vec<_> = lists
-            .filter(|it| it.max_timestamp >= 0 && it.last_offset >= from)
+            .filter(|list| list.max_timestamp >= 0 && list.last_offset >= from)
             .collect();
-        lists.sort_by_key(|it| Reverse(bound(it)));
+        lists.sort_by_key(|list| Reverse(bound(list)));
         for pointer in lists {
-            if best.as_ref().is_some_and(|it| rank(it) > bound(pointer)) {
+            if best
+                .as_ref()
+                .is_some_and(|best| rank(best) > bound(pointer))
+            {
                 break;
             }
             let list = self.lists.get(&self.keys, pointer).await?;
@@ -224,14 +227,14 @@ impl ManifestView {
     ) -> Result<Option<SegmentEntry>, TieringError> {
         let fits = |entry: &&SegmentEntry, from| entry.has_aborted && entry.last_offset >= from;
         let lists = self.manifest.sealed.iter();
-        for pointer in lists.filter(|it| it.has_aborted && it.last_offset >= from) {
+        for pointer in lists.filter(|list| list.has_aborted && list.last_offset >= from) {
             let from = from.max(pointer.base_offset);
             let window = self.lists.window(&self.keys, pointer, from).await?;
             if let Some(found) = window
                 .segments
                 .iter()
                 .chain(&window.next_aborted)
-                .find(|it| fits(it, from))
+                .find(|entry| fits(entry, from))
             {
                 return Ok(Some(found.clone()));
             }
@@ -240,7 +243,7 @@ impl ManifestView {
             .manifest
             .inline
             .iter()
-            .find(|it| fits(it, from))
+            .find(|entry| fits(entry, from))
             .cloned())
     }
 
@@ -256,7 +259,7 @@ impl ManifestView {
             }
         }
         entries.extend_from_slice(&self.manifest.inline);
-        entries.retain(|it| it.last_offset >= from);
+        entries.retain(|entry| entry.last_offset >= from);
         Ok(entries)
     }
 

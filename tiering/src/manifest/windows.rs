@@ -49,10 +49,10 @@ impl Windows {
 
     /// Adds the window of `all` that has `offset`.
     pub(super) fn add(&mut self, list: Uuid, all: &[SegmentEntry], offset: Offset) -> Arc<Window> {
-        let at = all.partition_point(|it| it.last_offset < offset);
+        let at = all.partition_point(|entry| entry.last_offset < offset);
         let mut rest = all.iter().skip(at - at % WINDOW_SEGMENTS);
         let segments = rest.by_ref().take(WINDOW_SEGMENTS).cloned().collect();
-        let next_aborted = rest.find(|it| it.has_aborted).cloned();
+        let next_aborted = rest.find(|entry| entry.has_aborted).cloned();
         self.insert(
             list,
             Arc::new(Window {
@@ -92,7 +92,7 @@ mod tests {
         for offset in (0..500).step_by(80) {
             windows.add(other, &all, offset);
             assert_eq!(
-                [79, 80, 159, 160].map(|it| windows.get(used, it).is_some()),
+                [79, 80, 159, 160].map(|offset| windows.get(used, offset).is_some()),
                 [false, true, true, false]
             );
         }

@@ -97,7 +97,8 @@ impl ProducerStore {
             match read {
                 // The layers below would bring back outdated sequences.
                 Err(error) if error.damaged_key().is_some() => {
-                    (layers, lost) = (Vec::new(), Some(error))
+                    layers = Vec::new();
+                    lost = Some(error);
                 }
                 read => layers.push(read?),
             }

@@ -85,7 +85,7 @@ impl Layer {
             all.extend(
                 SnapshotProducer::split(&layer.snapshot)?
                     .into_iter()
-                    .map(|it| (it.id(), it)),
+                    .map(|producer| (producer.id(), producer)),
             );
         }
         Some(SnapshotProducer::join(&Vec::from_iter(all.into_values())))

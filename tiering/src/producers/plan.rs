@@ -45,13 +45,15 @@ struct Changes<'a> {
 
 impl StoredProducers {
     pub(crate) fn parts(&self) -> Vec<ProducerPart> {
-        self.0.iter().map(|it| it.0).collect()
+        self.0.iter().map(|layer| layer.0).collect()
     }
 
     /// Adds the next part. Returns `None` if its layer is corrupt.
     pub(crate) fn push(&mut self, part: ProducerPart, layer: &Layer) -> Option<()> {
         let producers = SnapshotProducer::split(&layer.snapshot)?;
-        let producers = producers.into_iter().map(|it| (it.id(), Some(hash(it))));
+        let producers = producers
+            .into_iter()
+            .map(|producer| (producer.id(), Some(hash(producer))));
         let removed = layer.removed.iter().map(|id| (*id, None));
         self.0.push((part, removed.chain(producers).collect()));
         Some(())
@@ -83,10 +85,12 @@ impl StoredProducers {
         let mut changes = self.changes(&all);
         let mut new_part = None;
         let allowed = allowed_bytes(log_bytes);
-        let repeated = changes.bytes(|it| !it.is_open() && it.last_offset() < base_offset);
-        let mut bytes = changes.bytes(|it| !it.is_open());
+        let repeated =
+            changes.bytes(|producer| !producer.is_open() && producer.last_offset() < base_offset);
+        let mut bytes = changes.bytes(|producer| !producer.is_open());
         if repeated > allowed || bytes > allowed.max(LAYER_BYTES) {
-            while let Some((absorbed, _)) = self.0.pop_if(|it| it.0.bytes <= 2 * bytes as u64) {
+            while let Some((absorbed, _)) = self.0.pop_if(|layer| layer.0.bytes <= 2 * bytes as u64)
+            {
                 bytes += absorbed.bytes as usize;
             }
             let layer = self.changes(&all).into_layer(Vec::new());
@@ -97,7 +101,8 @@ impl StoredProducers {
                 crc: crc32c::crc32c(&content),
             };
             self.push(part, &layer);
-            (changes, new_part) = (self.changes(&all), Some((part, content)));
+            changes = self.changes(&all);
+            new_part = Some((part, content));
         }
         let section = match self.0.is_empty() {
             true => snapshot.clone(),
@@ -108,9 +113,9 @@ impl StoredProducers {
 
     /// An open transaction always counts as a change.
     fn changes<'a>(&self, all: &[SnapshotProducer<'a>]) -> Changes<'a> {
-        let mut stored: HashMap<_, _> = self.0.iter().flat_map(|it| &it.1).copied().collect();
-        let is_changed = |it: &SnapshotProducer<'_>| {
-            stored.remove(&it.id()).flatten() != Some(hash(*it)) || it.is_open()
+        let mut stored: HashMap<_, _> = self.0.iter().flat_map(|layer| &layer.1).copied().collect();
+        let is_changed = |producer: &SnapshotProducer<'_>| {
+            stored.remove(&producer.id()).flatten() != Some(hash(*producer)) || producer.is_open()
         };
         let producers = all.iter().copied().filter(is_changed).collect();
         let mut removed: Vec<_> = stored
@@ -124,8 +129,11 @@ impl StoredProducers {
 
 impl Changes<'_> {
     fn bytes(&self, counts: impl Fn(SnapshotProducer<'_>) -> bool) -> usize {
-        let counted = self.producers.iter().filter(|it| counts(**it));
-        counted.map(|it| it.size_in_bytes()).sum::<usize>() + self.removed.len() * REMOVED_BYTES
+        let counted = self.producers.iter().filter(|producer| counts(**producer));
+        counted
+            .map(|producer| producer.size_in_bytes())
+            .sum::<usize>()
+            + self.removed.len() * REMOVED_BYTES
     }
 
     fn into_layer(self, parts: Vec<ProducerPart>) -> Layer {

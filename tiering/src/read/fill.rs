@@ -118,7 +118,9 @@ impl Fill {
         let segment = &self.segment;
         let missing = join_all(missing.into_iter().map(|missing| self.load(missing))).await;
         let mut missing: Vec<_> = missing.into_iter().flatten().collect();
-        let has_chunks = missing.iter().any(|it| matches!(it.part(), Part::Chunk(_)));
+        let has_chunks = missing
+            .iter()
+            .any(|wanted| matches!(wanted.part(), Part::Chunk(_)));
         // The tail is fetched concurrently, so the first read of a segment waits for one round trip.
         let needs_tail = has_chunks && !fetcher.has_outline(segment);
         let tail = needs_tail.then(|| fetcher.cache.claim(segment.layout.key(Part::Tail)));

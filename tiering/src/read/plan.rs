@@ -147,7 +147,9 @@ mod tests {
 
     fn layout(log_bytes: u64, chunk_bytes: u64) -> ChunkLayout {
         let mut entry = entry(0, 9);
-        (entry.log_bytes, entry.object_bytes, entry.block_bytes) = (log_bytes, log_bytes + 50, 64);
+        entry.log_bytes = log_bytes;
+        entry.object_bytes = log_bytes + 50;
+        entry.block_bytes = 64;
         ChunkLayout::of(&entry, chunk_bytes)
     }
 

@@ -17,17 +17,17 @@ use super::memory::ReadMemory;
 use super::plan::Part;
 use super::segment::SegmentRef;
 
-/// A segment's last offset and a position in it. Places sort in log order.
-type Place = (Offset, u64);
+/// A segment's last offset and a position in it. They sort in log order.
+type ChunkPosition = (Offset, u64);
 
 /// The chunks of one reader, by the place at which their batches end.
 #[derive(Debug, Default)]
 pub(crate) struct ReaderChunks {
     /// The chunks that have read-ahead memory, and can stay between reads.
-    kept: BTreeMap<Place, ReaderChunk>,
+    kept: BTreeMap<ChunkPosition, ReaderChunk>,
     kept_bytes: u64,
     /// The other chunks of the current read. They use the fill budget, or were already in memory.
-    borrowed: BTreeMap<Place, ReaderChunk>,
+    borrowed: BTreeMap<ChunkPosition, ReaderChunk>,
 }
 
 #[derive(Debug)]
@@ -53,7 +53,12 @@ impl ReaderChunks {
 
     /// Returns the number of segments that have kept chunks.
     pub(crate) fn segments(&self) -> usize {
-        let next = |place: &&Place| self.kept.range((place.0, u64::MAX)..).next().map(|it| it.0);
+        let next = |place: &&ChunkPosition| {
+            self.kept
+                .range((place.0, u64::MAX)..)
+                .next()
+                .map(|chunk| chunk.0)
+        };
         std::iter::successors(self.kept.keys().next(), next).count()
     }
 
@@ -259,7 +264,7 @@ fn request(
     parts.into_iter().zip(handles).map(chunk).collect()
 }
 
-fn end_of(segment: &SegmentRef, part: Part) -> Place {
+fn end_of(segment: &SegmentRef, part: Part) -> ChunkPosition {
     let end = segment.layout.range(part).end.min(segment.layout.log_bytes);
     (segment.entry.last_offset, end)
 }

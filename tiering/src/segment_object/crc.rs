@@ -28,7 +28,8 @@ const fn product(mut left: u32, mut right: u32) -> u32 {
     let mut sum = 0;
     while left != 0 {
         sum ^= right * (left >> 31);
-        (left, right) = (left << 1, (right >> 1) ^ (POLYNOMIAL * (right & 1)));
+        left = left << 1;
+        right = (right >> 1) ^ (POLYNOMIAL * (right & 1));
     }
     sum
 }

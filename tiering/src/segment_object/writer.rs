@@ -103,10 +103,10 @@ impl SegmentObjectWriter {
 
     /// Fails if a batch has another leader epoch than `history` has for its offsets (H-15).
     pub(crate) fn check_epochs(&self, history: &[EpochStart]) -> Result<(), String> {
-        let known = |offset| history.iter().rfind(|it| it.start_offset <= offset);
+        let known = |offset| history.iter().rfind(|start| start.start_offset <= offset);
         let is_wrong = |(epoch, ends): &&(i32, [Offset; 2])| {
             ends.iter()
-                .any(|it| known(*it).is_some_and(|it| it.epoch != *epoch))
+                .any(|offset| known(*offset).is_some_and(|start| start.epoch != *epoch))
         };
         match self.index.runs.iter().find(is_wrong) {
             Some((epoch, [first, _])) => Err(format!(
@@ -250,7 +250,7 @@ impl IndexBuilder {
             self.min_timestamp = Some(self.min_timestamp.map_or(base, |min| min.min(base)));
         }
         let epoch = header.partition_leader_epoch;
-        match self.runs.last_mut().filter(|it| it.0 == epoch) {
+        match self.runs.last_mut().filter(|run| run.0 == epoch) {
             Some((_, [_, last])) => *last = header.last_offset(),
             None => self.runs.push((epoch, [header.last_offset(); 2])),
         }
@@ -293,7 +293,8 @@ impl BlockChecksums {
             bytes = rest;
             if self.filled == self.block_bytes {
                 self.out.put_u32(self.crc);
-                (self.filled, self.crc) = (0, 0);
+                self.filled = 0;
+                self.crc = 0;
             }
         }
         all

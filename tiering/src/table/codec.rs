@@ -106,8 +106,10 @@ impl VarintReader<'_> {
             ..TableFile::default()
         };
         let flags: u8 = self.next()?;
-        (file.is_small, file.is_reopened) = (flags & 1 != 0, flags & 2 != 0);
-        (file.is_lost, file.stays_staged) = (flags & 4 != 0, flags & 8 != 0);
+        file.is_small = flags & 1 != 0;
+        file.is_reopened = flags & 2 != 0;
+        file.is_lost = flags & 4 != 0;
+        file.stays_staged = flags & 8 != 0;
         Ok(file)
     }
 }
@@ -129,7 +131,7 @@ mod tests {
         assert!(
             state
                 .staged()
-                .map(|it| (it.rows, it.stays_staged))
+                .map(|file| (file.rows, file.stays_staged))
                 .eq([(1, true)])
         );
     }

@@ -56,7 +56,7 @@ impl TableKeys {
         // Readers take this name for null.
         let day = NaiveDate::from_epoch_days(file.day).map_or_else(
             || "__HIVE_DEFAULT_PARTITION__".to_owned(),
-            |it| it.to_string(),
+            |date| date.to_string(),
         );
         let prefix = self.prefix();
         let name = self.name(partition, file);
@@ -105,9 +105,13 @@ impl TableKeys {
         let date = folder.rsplit('=').next()?.parse::<NaiveDate>();
         let file = TableFile {
             id: u64::from_str_radix(parts.next()?, 16).ok()?,
-            last_offset: parts.next().filter(|it| it.len() == 20)?.parse().ok()?,
+            last_offset: parts
+                .next()
+                .filter(|digits| digits.len() == 20)?
+                .parse()
+                .ok()?,
             first_offset: parts.next()?.parse().ok()?,
-            day: date.map_or(TableFile::MIXED_DAYS, |it| it.to_epoch_days()),
+            day: date.map_or(TableFile::MIXED_DAYS, |date| date.to_epoch_days()),
             ..TableFile::default()
         };
         Some((parts.next()?.parse().ok()?, file))

@@ -24,7 +24,7 @@ impl Uncommitted {
     pub(crate) fn add_to(&self, manifest: &mut Manifest, uploaded: &Range<Offset>) {
         if let Some((offsets, next)) = &self.with_upload
             && offsets == uploaded
-            && matches!(TableState::of(manifest, ""), Ok(Some(it)) if it.version + 1 == next.version)
+            && matches!(TableState::of(manifest, ""), Ok(Some(state)) if state.version + 1 == next.version)
         {
             manifest.tagged.set(TABLE_TAG, next.encode());
         }

@@ -56,7 +56,7 @@ impl Sizes {
         self.running += 1;
         self.large_bytes += if is_large { bytes } else { 0 };
         UploadPlan {
-            part_bytes: Some(part_bytes).filter(|it| bytes > *it && !is_large),
+            part_bytes: Some(part_bytes).filter(|part| bytes > *part && !is_large),
             reserved_bytes: if is_large { bytes } else { share },
             is_large,
         }
@@ -82,7 +82,7 @@ mod tests {
             for bytes in [1, 20, 33, 64, 90, 128, 129, 1024].map(|mib| mib << 20) {
                 let mut sizes = Sizes::new(memory_mib << 20, 128 << 20);
                 let shapes = [false; 8].map(|is_backlog| sizes.begin(bytes, is_backlog));
-                let needed: u64 = shapes.iter().map(|it| it.reserved_bytes).sum();
+                let needed: u64 = shapes.iter().map(|shape| shape.reserved_bytes).sum();
                 assert!(needed <= memory_mib << 20, "{memory_mib} {shapes:?}");
                 shapes.into_iter().for_each(|plan| sizes.end(plan));
                 assert_eq!(sizes.begin(bytes, false), shapes[0]);

@@ -158,7 +158,7 @@ impl PartReader {
         let limit = self
             .plan
             .part_bytes
-            .map_or(u64::MAX, |it| self.position + it);
+            .map_or(u64::MAX, |part_bytes| self.position + part_bytes);
         // Recompression never adds bytes.
         let left = self.source.size_in_bytes() - self.position;
         let reservation = self

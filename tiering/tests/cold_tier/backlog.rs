@@ -39,7 +39,7 @@ async fn no_part_is_larger_than_the_first_whatever_the_size_of_the_tail() {
         let first = parts[0].1;
         let last = parts.pop().unwrap().1;
         assert!(
-            parts.iter().all(|it| it.1 == first) && (1..=first).contains(&last),
+            parts.iter().all(|part| part.1 == first) && (1..=first).contains(&last),
             "{parts:?} {last}"
         );
     }
@@ -89,7 +89,7 @@ async fn failures_in_a_backlog_leave_no_gap_and_no_orphan() {
     assert_eq!(
         objects
             .iter()
-            .filter(|it| !it.key.contains("manifest"))
+            .filter(|object| !object.key.contains("manifest"))
             .count(),
         6
     );

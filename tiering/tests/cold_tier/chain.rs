@@ -216,7 +216,9 @@ async fn commit_stays_if_its_leader_is_fenced_before_the_confirmation() {
     assert_reads(&last, &log, 0, usize::MAX, true).await;
     // A free number just below the head would let a stale writer's manifest look like a fork.
     let listed = bucket.list("", None).await.unwrap();
-    let manifests = listed.iter().filter(|it| it.key.contains("/manifest/"));
+    let manifests = listed
+        .iter()
+        .filter(|object| object.key.contains("/manifest/"));
     assert_eq!(manifests.count(), 2);
 }
 
@@ -448,7 +450,8 @@ async fn large_segments_are_uploaded_in_parts() {
         let specs: Vec<Spec> = (0..40).map(|i| Spec::plain(4, 128 << 10, i * 10)).collect();
         let log = Log::new(&[specs]);
         let mut options = small(&bucket);
-        (options.block_bytes, options.chunk_bytes) = (64 << 10, 1 << 20);
+        options.block_bytes = 64 << 10;
+        options.chunk_bytes = 1 << 20;
         let partition = lead(&tier(options), id(0), 0).await;
         assert!(log.source(0).bytes.len() as u64 > strandline_bucket::SINGLE_PUT_BYTES);
         partition
@@ -463,7 +466,9 @@ async fn large_segments_are_uploaded_in_parts() {
         let mut bytes = bad.bytes.to_vec();
         let at = bytes.len() - 10;
         bytes[at] ^= 1;
-        (bad.bytes, bad.base, bad.next) = (bytes.into(), 160, 320);
+        bad.bytes = bytes.into();
+        bad.base = 160;
+        bad.next = 320;
         let refused = partition.upload(Arc::new(bad), 1 << 40, 0).await;
         assert!(
             matches!(refused, Err(TieringError::DamagedSource { .. })),

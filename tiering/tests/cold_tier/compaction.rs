@@ -49,7 +49,7 @@ async fn offsets(leader: &Leader) -> Vec<Offset> {
         .await
         .iter()
         .flat_map(decoded)
-        .map(|it| it.offset)
+        .map(|record| record.offset)
         .collect()
 }
 
@@ -89,14 +89,17 @@ async fn rounds_read_four_bytes_and_write_two_per_byte_produced_at_most() {
         let share = |of: fn(&CompactionReport) -> u64| {
             reports.iter().map(of).sum::<u64>() as f64 / leader.uploader().uploaded_bytes() as f64
         };
-        let read = share(|it| it.read_bytes);
-        let written = share(|it| it.written_bytes);
+        let read = share(|report| report.read_bytes);
+        let written = share(|report| report.written_bytes);
         println!(
             "{memory_bytes} bytes of memory, {} rounds: read {read:.2}, written {written:.2}",
             reports.len()
         );
         assert!((2.0..=4.0).contains(&read) && written <= 2.0);
-        assert_eq!(share(|it| it.spilled_bytes) > 0.0, memory_bytes < KEYS * 24);
+        assert_eq!(
+            share(|report| report.spilled_bytes) > 0.0,
+            memory_bytes < KEYS * 24
+        );
         let found = committed(&tiered(&leader).await, &[], 0);
         assert!(found.len() < 3 * KEYS);
         assert_eq!(state(&found), state(&committed(&log.batches, &[], 0)));
@@ -228,7 +231,7 @@ async fn a_cleaned_log_replaces_the_chain_only_if_it_covers_all_offsets() {
     log.write(None, PLAIN, &[(1, false)]);
     log.write(None, PLAIN, &[(9, true)]);
     log.batches
-        .retain(|it: &Batch| it.header().base_offset % 2 == 0);
+        .retain(|batch: &Batch| batch.header().base_offset % 2 == 0);
     let mut staged = Vec::new();
     for range in [0..1, 1..5] {
         staged.push(

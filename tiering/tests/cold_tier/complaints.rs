@@ -67,7 +67,8 @@ async fn k13_r7_r8_concurrent_readers_finish_with_a_cache_smaller_than_a_segment
     let (_, bucket) = faulty();
     let log = &Log::regular(3, 24);
     let mut options = small(&bucket);
-    (options.cache_memory_bytes, options.index_cache_bytes) = (4096, 1);
+    options.cache_memory_bytes = 4096;
+    options.index_cache_bytes = 1;
     assert!(log.source(0).bytes.len() as u64 > options.cache_memory_bytes);
     let leader = &lead(&tier(options), id(0), 0).await;
     let aborted = upload_aborted(leader, log).await;
@@ -177,7 +178,8 @@ async fn r9_cached_indexes_are_evicted_at_their_size_limit() {
     Log::regular(2, 1).upload(&open(&bucket, 0).await).await;
     for (limit, gets) in [(1 << 20, 2), (1, 3)] {
         let mut options = small(&bucket);
-        (options.cache_memory_bytes, options.index_cache_bytes) = (0, limit);
+        options.cache_memory_bytes = 0;
+        options.index_cache_bytes = limit;
         let reader = lead(&tier(options), id(0), 1).await;
         let before = store.gets();
         for end in [10, 20, 10] {

@@ -50,8 +50,10 @@ impl Site {
 
     async fn manifests(&self) -> Vec<PathBuf> {
         let listed = self.bucket.list("", None).await.unwrap().into_iter();
-        let manifests = listed.filter(|it| it.key.contains("/manifest/"));
-        manifests.map(|it| self.dir.path().join(it.key)).collect()
+        let manifests = listed.filter(|object| object.key.contains("/manifest/"));
+        manifests
+            .map(|object| self.dir.path().join(object.key))
+            .collect()
     }
 
     /// Uploads segments as the leader of `epoch`, and returns the new manifests.
@@ -64,14 +66,18 @@ impl Site {
             upload.await.unwrap();
         }
         let new = self.manifests().await.split_off(before);
-        new.iter().for_each(|it| set_time(it, now_ms));
+        new.iter().for_each(|path| set_time(path, now_ms));
         new
     }
 
     async fn delete_segment(&self, base: i64, epoch: i32) {
         let name = format!("/{base:020}-{epoch:010}-");
         let listed = self.bucket.list("", None).await.unwrap().into_iter();
-        let keys = Vec::from_iter(listed.map(|it| it.key).filter(|it| it.contains(&name)));
+        let keys = Vec::from_iter(
+            listed
+                .map(|object| object.key)
+                .filter(|key| key.contains(&name)),
+        );
         assert_eq!(keys.len(), 1);
         self.bucket.delete_many(&keys).await.unwrap();
     }
@@ -80,7 +86,7 @@ impl Site {
         let findings = crate::inspect::verify(&self.bucket).await.findings.listed;
         findings
             .iter()
-            .filter(|it| it.kind == FindingKind::Corrupt)
+            .filter(|finding| finding.kind == FindingKind::Corrupt)
             .count()
     }
 
@@ -110,7 +116,7 @@ fn set_time(path: &PathBuf, ms: u64) {
 }
 
 fn restore(lost: &[(PathBuf, Vec<u8>)], stored_ms: u64) {
-    for (path, content) in lost.iter().filter(|it| !it.0.exists()) {
+    for (path, content) in lost.iter().filter(|file| !file.0.exists()) {
         fs::write(path, content).unwrap();
         set_time(path, stored_ms);
     }
@@ -129,7 +135,7 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
             site.manifests()
                 .await
                 .iter()
-                .for_each(|it| set_time(it, kept_ms));
+                .for_each(|path| set_time(path, kept_ms));
             site.upload(1, 5..6, LOST_MS).await;
             let lost = site.lose(count).await;
             site.upload(LATER_EPOCH, 5..end, LATER_MS).await;
@@ -157,7 +163,9 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
                 site.lead(LATER_EPOCH + 1).await;
             }
             assert_eq!(site.problems().await, 0);
-            before.iter().for_each(|it| fs::remove_file(it).unwrap());
+            before
+                .iter()
+                .for_each(|path| fs::remove_file(path).unwrap());
             site.upload(LATER_EPOCH + 2, end..10, COPIED_MS).await;
             let next = site.lead(LATER_EPOCH + 3).await;
             assert_reads(&next, &site.log, 0, 1, true).await;
@@ -328,7 +336,8 @@ async fn a_reader_that_knew_the_lost_manifests_finds_the_later_chain() {
             for _ in 0..2 {
                 reader.chain().refresh().await.unwrap();
             }
-            lost.iter().for_each(|it| fs::remove_file(&it.0).unwrap());
+            lost.iter()
+                .for_each(|manifest| fs::remove_file(&manifest.0).unwrap());
         }
         site.upload(LATER_EPOCH, 5..7, LATER_MS).await;
         restore(&lost, LOST_MS);

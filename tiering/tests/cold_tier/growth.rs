@@ -13,7 +13,8 @@ use crate::support::{Leader, Log, assert_reads, expire_below, faulty, id, lead, 
 /// With `inline` as large as a list, it writes chains as release 0.4.0 does.
 fn sized(bucket: &Arc<Bucket>, inline: usize) -> RemoteTier {
     let mut options = small(bucket);
-    (options.inline_segments, options.seal_segments) = (inline, 100);
+    options.inline_segments = inline;
+    options.seal_segments = 100;
     tier(options)
 }
 
@@ -26,7 +27,9 @@ async fn assert_whole(partition: &Leader, log: &Log) {
 
 async fn lists_in(bucket: &Bucket) -> usize {
     let all = bucket.list("", None).await.unwrap();
-    all.iter().filter(|it| it.key.contains("/sealed/")).count()
+    all.iter()
+        .filter(|object| object.key.contains("/sealed/"))
+        .count()
 }
 
 fn older_than(retention_ms: i64) -> ExpireRequest {
@@ -197,7 +200,7 @@ async fn a_round_of_compaction_overlaps_its_requests() {
         let kept: i32 = keyed::tiered(&leader)
             .await
             .iter()
-            .map(|it| it.header().record_count)
+            .map(|batch| batch.header().record_count)
             .sum();
         assert_eq!(kept, 1);
     }

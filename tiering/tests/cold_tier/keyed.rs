@@ -43,7 +43,7 @@ impl KeyedLog {
     pub(crate) fn end(&self) -> Offset {
         self.batches
             .last()
-            .map_or(0, |it| it.header().next_offset())
+            .map_or(0, |batch| batch.header().next_offset())
     }
 
     pub(crate) fn stable_end(&self) -> Offset {
@@ -106,7 +106,7 @@ impl KeyedLog {
     pub(crate) fn between(&self, offsets: Range<Offset>) -> Vec<Batch> {
         self.batches
             .iter()
-            .filter(|it| offsets.contains(&it.header().last_offset()))
+            .filter(|batch| offsets.contains(&batch.header().last_offset()))
             .cloned()
             .collect()
     }
@@ -125,7 +125,7 @@ impl KeyedLog {
             aborted: self
                 .aborted
                 .iter()
-                .filter(|it| offsets.contains(&it.last_offset))
+                .filter(|transaction| offsets.contains(&transaction.last_offset))
                 .copied()
                 .collect(),
             snapshot: format!("snapshot {}", offsets.end).into(),
@@ -165,7 +165,7 @@ impl KeyedLog {
         aborted.extend(
             self.aborted
                 .iter()
-                .filter(|it| it.last_offset >= tiered_end),
+                .filter(|transaction| transaction.last_offset >= tiered_end),
         );
         (committed(&batches, &aborted, from), end)
     }
@@ -207,15 +207,20 @@ pub(crate) fn committed(
     aborted: &[AbortedTransaction],
     from: Offset,
 ) -> Vec<Record> {
-    let mut ahead: Vec<_> = aborted.iter().filter(|it| it.last_offset >= from).collect();
+    let mut ahead: Vec<_> = aborted
+        .iter()
+        .filter(|transaction| transaction.last_offset >= from)
+        .collect();
     let mut skipped = BTreeSet::new();
     let mut found = Vec::new();
     for batch in batches {
         let header = batch.header();
         skipped.extend(
             ahead
-                .extract_if(.., |it| it.first_offset <= header.last_offset())
-                .map(|it| it.producer_id),
+                .extract_if(.., |transaction| {
+                    transaction.first_offset <= header.last_offset()
+                })
+                .map(|transaction| transaction.producer_id),
         );
         match EndTransactionMarker::of_batch(batch).unwrap() {
             Some(marker) if !marker.committed => drop(skipped.remove(&header.producer_id)),
@@ -223,16 +228,16 @@ pub(crate) fn committed(
             _ => {}
         }
     }
-    found.retain(|it| it.offset >= from);
+    found.retain(|record| record.offset >= from);
     found
 }
 
 /// Returns the offsets of the newest values.
 pub(crate) fn state(records: &[Record]) -> BTreeSet<Offset> {
-    let newest: BTreeMap<_, _> = records.iter().map(|it| (&it.key, it)).collect();
+    let newest: BTreeMap<_, _> = records.iter().map(|record| (&record.key, record)).collect();
     newest
         .values()
-        .filter(|it| it.value.is_some())
-        .map(|it| it.offset)
+        .filter(|record| record.value.is_some())
+        .map(|record| record.offset)
         .collect()
 }

@@ -77,7 +77,7 @@ impl World {
 
     async fn parts(&self) -> Vec<ObjectInfo> {
         let mut all = self.bucket.list("", None).await.unwrap();
-        all.retain(|it| it.key.contains("/producers/"));
+        all.retain(|object| object.key.contains("/producers/"));
         all
     }
 
@@ -95,7 +95,11 @@ impl World {
             found.len(),
             self.snapshot().len()
         );
-        let open = self.producers.values().filter(|it| it.1 >= 0).count();
+        let open = self
+            .producers
+            .values()
+            .filter(|producer| producer.1 >= 0)
+            .count();
         assert_eq!(
             replica
                 .producers()
@@ -238,15 +242,20 @@ async fn random_histories_keep_the_exact_state_in_few_parts() {
                 next_id += 1;
             }
             match random.below(10) {
-                0 => world.producers.retain(|_, it| it.0 + 50 > offset),
-                1 => world.producers.values_mut().for_each(|it| it.1 = -1),
+                0 => world
+                    .producers
+                    .retain(|_, producer| producer.0 + 50 > offset),
+                1 => world
+                    .producers
+                    .values_mut()
+                    .for_each(|producer| producer.1 = -1),
                 2 => world.change_leader().await,
                 _ => {}
             }
             let active = world
                 .producers
                 .values()
-                .filter(|it| it.0 == offset || it.1 >= 0)
+                .filter(|producer| producer.0 == offset || producer.1 >= 0)
                 .count() as u64;
             assert!(world.upload().await < 46 * active + 20_000);
             world

@@ -130,7 +130,8 @@ async fn a_small_read_does_not_keep_its_chunk() {
     for (room, is_copied) in [(0, true), (1 << 20, false)] {
         let (_, bucket) = faulty();
         let mut options = small(&bucket);
-        (options.chunk_bytes, options.response_budget_bytes) = (1 << 20, room);
+        options.chunk_bytes = 1 << 20;
+        options.response_budget_bytes = room;
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let whole = partition.reader().read(0, usize::MAX, true).await.unwrap();
@@ -159,7 +160,8 @@ async fn read_at_a_missing_offset_returns_the_next_batch() {
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
     for (at, (base, next)) in [(0, 40), (40, 80), (80, 120)].into_iter().enumerate() {
         let mut source = log.source(at);
-        (source.base, source.next) = (base, next);
+        source.base = base;
+        source.next = next;
         partition
             .upload(Arc::new(source), 1 << 40, 0)
             .await
@@ -187,7 +189,8 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
         let (store, bucket) = faulty();
         let log = Arc::new(Log::regular(1, 12));
         let mut options = small(&bucket);
-        (options.cache_memory_bytes, options.read_ahead_max_bytes) = (memory, 0);
+        options.cache_memory_bytes = memory;
+        options.read_ahead_max_bytes = 0;
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let before = store.gets();
@@ -305,7 +308,8 @@ async fn p1_small_segments_are_fetched_concurrently() {
     let (store, bucket) = faulty();
     let log = Log::regular(40, 1);
     let mut options = small(&bucket);
-    (options.chunk_bytes, options.read_ahead_max_bytes) = (1 << 20, 32 << 20);
+    options.chunk_bytes = 1 << 20;
+    options.read_ahead_max_bytes = 32 << 20;
     options.seal_segments = 1000;
     let partition = lead(&tier(options), id(0), 0).await;
     log.upload(&partition).await;
@@ -333,8 +337,10 @@ async fn one_read_returns_all_prefetched_small_segments() {
         let (_, bucket) = faulty();
         let log = Log::regular(40, 1);
         let mut options = small(&bucket);
-        (options.chunk_bytes, options.read_ahead_max_bytes) = (1 << 20, 32 << 20);
-        (options.seal_segments, options.cache_memory_bytes) = (1000, memory);
+        options.chunk_bytes = 1 << 20;
+        options.read_ahead_max_bytes = 32 << 20;
+        options.seal_segments = 1000;
+        options.cache_memory_bytes = memory;
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let mut offset = 0;
@@ -355,7 +361,8 @@ async fn read_ahead_of_small_segments_is_bounded() {
     let (store, bucket) = faulty();
     let log = Log::regular(300, 1);
     let mut options = small(&bucket);
-    (options.chunk_bytes, options.read_ahead_max_bytes) = (1 << 20, 32 << 20);
+    options.chunk_bytes = 1 << 20;
+    options.read_ahead_max_bytes = 32 << 20;
     options.seal_segments = 1000;
     let partition = lead(&tier(options), id(0), 0).await;
     log.upload(&partition).await;
@@ -383,7 +390,8 @@ async fn k9_replay_fetches_several_chunks_per_request() {
     let mut gets = Vec::new();
     for run in [0, 2 << 10, 8 << 10] {
         let mut options = small(&bucket);
-        (options.run_bytes, options.cache_memory_bytes) = (Some(run), 0);
+        options.run_bytes = Some(run);
+        options.cache_memory_bytes = 0;
         let mut registry = Registry::default();
         let tier = strandline_tiering::RemoteTier::open(options, &mut registry).unwrap();
         let partition = lead(&tier, id(0), 0).await;
@@ -416,7 +424,8 @@ async fn failed_run_falls_back_to_single_chunks() {
         let (store, bucket) = faulty();
         let log = Log::regular(4, 64);
         let mut options = small(&bucket);
-        (options.run_bytes, options.cache_memory_bytes) = (Some(8 << 10), 0);
+        options.run_bytes = Some(8 << 10);
+        options.cache_memory_bytes = 0;
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let healthy = replay(&log, &store, &partition, 900).await;

@@ -68,8 +68,8 @@ async fn records_epochs_and_transactions_stay_the_same() {
     let stored = tiered(&leader).await;
     assert!(seen(&stored) == seen(&log.batches));
     assert!(leader.size_in_bytes() < bytes / 2);
-    assert!(stored.iter().all(|it| {
-        strandline_records::records(it, OPTIONS.max_batch_bytes)
+    assert!(stored.iter().all(|batch| {
+        strandline_records::records(batch, OPTIONS.max_batch_bytes)
             .unwrap()
             .all(|record| record.is_ok())
     }));
@@ -109,11 +109,9 @@ async fn a_large_range_is_sent_in_equal_parts() {
     let batch = builder.build().unwrap();
     (0..60).for_each(|_| log.push(batch.clone()));
     let mut options = small(&bucket);
-    (
-        options.block_bytes,
-        options.upload_memory_bytes,
-        options.max_put_bytes,
-    ) = (1 << 18, 32 << 20, 16 << 20);
+    options.block_bytes = 1 << 18;
+    options.upload_memory_bytes = 32 << 20;
+    options.max_put_bytes = 16 << 20;
     let leader = lead(&tier(options), id(0), 0).await;
     leader
         .upload(Arc::new(Recompressed(log.source(0..60), OPTIONS)), 60, 0)

@@ -17,8 +17,8 @@ async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() 
     let list = leader.view().manifest().sealed[0].clone();
     let listed = bucket.list("", None).await.unwrap().into_iter();
     let key = listed
-        .map(|it| it.key)
-        .find(|it| it.ends_with(&list.relative))
+        .map(|object| object.key)
+        .find(|key| key.ends_with(&list.relative))
         .unwrap();
     let object = ChainObject::List(list);
     let intact = bucket.get(&key).await.unwrap();
@@ -58,8 +58,8 @@ async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome
         .await
         .unwrap()
         .into_iter()
-        .map(|it| it.key);
-    let key = keys.filter(|it| it.contains("/manifest/")).max().unwrap();
+        .map(|object| object.key);
+    let key = keys.filter(|key| key.contains("/manifest/")).max().unwrap();
     bucket
         .put(&key, bytes::Bytes::from("damaged"))
         .await
@@ -87,7 +87,7 @@ async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it(
             .list(&leader.chain().manifests_key(), None)
             .await
             .unwrap();
-        let lost = Vec::from_iter(listed.into_iter().skip(kept).map(|it| it.key));
+        let lost = Vec::from_iter(listed.into_iter().skip(kept).map(|object| object.key));
         bucket.delete_many(&lost).await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 1).await;
         if has_successor {
@@ -115,7 +115,7 @@ async fn a_leader_stores_the_lost_manifest_that_it_has_loaded() {
             .list(&leader.chain().manifests_key(), None)
             .await
             .unwrap();
-        let lost = Vec::from_iter(listed.into_iter().skip(1).map(|it| it.key));
+        let lost = Vec::from_iter(listed.into_iter().skip(1).map(|object| object.key));
         bucket.delete_many(&lost).await.unwrap();
         leader.chain().refresh().await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 2).await;
@@ -142,7 +142,7 @@ async fn a_returning_manifest_counts_unless_later_uploads_have_reached_its_end()
             .list(&first.chain().manifests_key(), None)
             .await
             .unwrap();
-        let lost = Vec::from_iter(listed.into_iter().map(|it| it.key));
+        let lost = Vec::from_iter(listed.into_iter().map(|object| object.key));
         let key = lost.last().unwrap();
         let content = bucket.get(key).await.unwrap();
         bucket.delete_many(&lost).await.unwrap();

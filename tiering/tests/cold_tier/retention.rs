@@ -141,7 +141,8 @@ async fn expiry_pauses_at_the_limit_of_pending_deletes() {
     let (_, bucket) = faulty();
     let log = Log::regular(10, 2);
     let mut options = small(&bucket);
-    (options.delete_grace_ms, options.max_pending_deletes) = (1000, 3);
+    options.delete_grace_ms = 1000;
+    options.max_pending_deletes = 3;
     let partition = lead(&tier(options), id(0), 0).await;
     log.upload(&partition).await;
     let at = |log_start_offset| ExpireRequest {

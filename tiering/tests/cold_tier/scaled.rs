@@ -47,7 +47,8 @@ pub(crate) fn scaled(bucket: &Arc<Bucket>) -> RemoteTierOptions {
     }
     options.run_bytes = options.run_bytes.map(|bytes| bytes / 256);
     options.block_bytes /= 256;
-    (options.index_interval_bytes, options.cache_memory_bytes) = (MIB, 0);
+    options.index_interval_bytes = MIB;
+    options.cache_memory_bytes = 0;
     options
 }
 

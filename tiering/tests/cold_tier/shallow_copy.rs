@@ -62,13 +62,16 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     assert!(!copy.table().exists());
     assert_eq!(read_all(&copy, 7).await, read_all(&original, 7).await);
     let own = objects(&bucket, "copy").await;
-    let copied = own.iter().filter(|it| it.key.contains("-0000000000-"));
+    let copied = own
+        .iter()
+        .filter(|object| object.key.contains("-0000000000-"));
     assert_eq!(copied.count(), 1, "only the newest small object is copied");
     let report = verify_bucket(&bucket, 0, &VerifyProgress::default()).await;
     let report = report.unwrap();
     assert_eq!(report.segments, 14);
     let findings = report.findings.listed.iter();
-    let problems = findings.filter(|it| it.kind.is_problem() && it.key.contains("/copy/"));
+    let problems =
+        findings.filter(|finding| finding.kind.is_problem() && finding.key.contains("/copy/"));
     assert_eq!(problems.count(), 0);
 
     copy.upload(Arc::new(log.source(7)), 8, 0).await.unwrap();
@@ -85,7 +88,7 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     copy.delete_all(10).await.unwrap();
     assert_eq!(objects(&bucket, &original_id).await, before);
 
-    let lost = before.iter().find(|it| it.size > 1 << 20).unwrap();
+    let lost = before.iter().find(|object| object.size > 1 << 20).unwrap();
     let second = RemoteTierOptions {
         cluster_id: "second".into(),
         ..options()
@@ -99,6 +102,6 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     bucket.delete_many(&keys).await.unwrap();
     let report = verify_bucket(&bucket, 0, &VerifyProgress::default()).await;
     let findings = report.unwrap().findings.listed;
-    let missing = findings.iter().filter(|it| it.key == lost.key);
+    let missing = findings.iter().filter(|finding| finding.key == lost.key);
     assert_eq!(missing.count(), 2, "both clusters lack the object");
 }

@@ -164,7 +164,8 @@ pub(crate) fn small(bucket: &Arc<Bucket>) -> RemoteTierOptions {
         "/nowhere".into(),
     );
     options.cache_memory_bytes = 1 << 20;
-    (options.chunk_bytes, options.request_bytes) = (1024, 1024);
+    options.chunk_bytes = 1024;
+    options.request_bytes = 1024;
     options.block_bytes = 256;
     options.index_interval_bytes = 700;
     options.seal_segments = 4;
@@ -299,7 +300,8 @@ pub(crate) async fn assert_reads(
         let bases = log.batches().map(|batch| batch.header().base_offset);
         let after = bases.filter(|base| *base >= next).min();
         assert!(after.is_none_or(|base| read.end_offset <= base));
-        (expected, end) = (whole, read.end_offset.max(next));
+        expected = whole;
+        end = read.end_offset.max(next);
     }
     assert!(
         got == expected,

@@ -110,7 +110,9 @@ async fn sweep_with_an_old_listing_spares_the_objects_that_were_committed_since(
     leader.sweeper().finish_sweep(listing, 0, 0).await.unwrap();
     let view = leader.view();
     let pending = view.manifest().pending_deletes.iter();
-    let pending: Vec<_> = pending.map(|it| keys().absolute(&it.relative)).collect();
+    let pending: Vec<_> = pending
+        .map(|pending| keys().absolute(&pending.relative))
+        .collect();
     assert_eq!(pending, [orphan(0, 0)]);
 }
 

@@ -206,7 +206,7 @@ async fn check_default_deadline(
                 .await
                 .into_iter()
                 .flatten()
-                .any(|it| it)
+                .any(|has_files| has_files)
         {
             return Err((
                 ErrorCode::InvalidConfig,
@@ -240,16 +240,16 @@ async fn check_bucket(
     };
     let previous = image.configs().get(resource);
     if erasure::has_deadline(broker, &wanted)
-        && !previous.is_some_and(|it| erasure::has_deadline(broker, it))
+        && !previous.is_some_and(|settings| erasure::has_deadline(broker, settings))
     {
         let answers = broker.ask_all(HasTableFiles(topic.id())).await;
-        if answers.into_iter().flatten().any(|it| it) {
+        if answers.into_iter().flatten().any(|has_files| has_files) {
             let why = "the files of the topic's table would keep erased values beyond max.compaction.lag.ms: \
                 wait until they have expired, or delete them with `strandline topics repair-table --start-over --accept-loss`";
             return Err((ErrorCode::InvalidConfig, why.to_owned()));
         }
     }
-    let had_ended = previous.is_some_and(|it| TopicConfig::ends_tiering(it));
+    let had_ended = previous.is_some_and(|settings| TopicConfig::ends_tiering(settings));
     if had_ended || !TopicConfig::ends_tiering(&wanted) || TopicConfig::confirms_deletion(&wanted) {
         return Ok(());
     }
@@ -279,11 +279,11 @@ async fn check_security(context: &RequestContext, stored: &ConfigMap) -> Result<
             .network
             .tls
             .check(&next)
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         broker
             .listeners
             .check_sasl(&next)
-            .map_err(|it| it.to_string())
+            .map_err(|error| error.to_string())
     };
     match context.broker.io.run(check).await {
         Ok(checked) => checked.map_err(|why| (ErrorCode::InvalidRequest, why)),

@@ -54,7 +54,10 @@ async fn reassign(
 ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
     let wanted: Vec<_> = request.topics.iter().flat_map(new_replicas).collect();
     let checks = context.broker.balancer.check_space(&wanted, timeout).await;
-    let passed = wanted.into_iter().zip(&checks).filter(|it| it.1.is_ok());
+    let passed = wanted
+        .into_iter()
+        .zip(&checks)
+        .filter(|checked| checked.1.is_ok());
     let reassign = Reassign {
         partitions: passed.map(|(partition, _)| partition).collect(),
         may_change_factor: request.allow_replication_factor_change,
@@ -64,7 +67,7 @@ async fn reassign(
     let mut next = || results.next().unwrap_or(Err(RequestError::Timeout));
     Ok(checks
         .into_iter()
-        .map(|it| it.and_then(|()| next()))
+        .map(|check| check.and_then(|()| next()))
         .collect())
 }
 
@@ -77,7 +80,10 @@ pub(crate) fn failed(
         .with_error_code(code.code())
         .with_error_message(some_text(why));
     let topics = request.topics.iter().map(|topic| {
-        let indexes = topic.partitions.iter().map(|it| it.partition_index);
+        let indexes = topic
+            .partitions
+            .iter()
+            .map(|partition| partition.partition_index);
         let partitions = indexes.map(|index| partition.clone().with_partition_index(index));
         ReassignableTopicResponse::default()
             .with_name(topic.name.clone())

@@ -33,7 +33,11 @@ pub(crate) fn response(
 ) -> AlterReplicaLogDirsResponse {
     let mut topics: BTreeMap<_, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &request.dirs {
-        for topic in dir.topics.iter().filter(|it| !it.partitions.is_empty()) {
+        for topic in dir
+            .topics
+            .iter()
+            .filter(|topic| !topic.partitions.is_empty())
+        {
             let targets = topic.partitions.iter().map(|index| (*index, &*dir.path));
             topics.entry(&topic.name).or_default().extend(targets);
         }
@@ -74,12 +78,12 @@ fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result
     let Ok(id) = id else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
-    let Some(known) = known.filter(|it| it.partition(index).is_some()) else {
+    let Some(known) = known.filter(|topic| topic.partition(index).is_some()) else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
     let fits = |log: &Log| {
         let moves = broker.log_dirs.moves().towards(path);
-        let is_running = moves.iter().any(|it| *it.log.partition() == id);
+        let is_running = moves.iter().any(|running| *running.log.partition() == id);
         let percent = config.strandline.disk_watermark_percent;
         log.is_in(path) || is_running || dir.has_room_for(log.segments().size_in_bytes(), percent)
     };

@@ -107,7 +107,7 @@ fn protect_share_state(context: &RequestContext, requested: &mut [RequestedTopic
     let Some(state) = state.filter(|_| require_share_groups(&image).is_ok()) else {
         return;
     };
-    for topic in requested.iter_mut().filter(|it| it.target.is_ok()) {
+    for topic in requested.iter_mut().filter(|topic| topic.target.is_ok()) {
         if topic.id == state.id() || topic.name.as_deref() == Some(SHARE_GROUP_STATE_TOPIC) {
             let why = "the topic has the progress of all share groups: delete or reset single groups instead";
             topic.target = Err((ErrorCode::PolicyViolation, why.to_owned()));
@@ -122,16 +122,18 @@ fn authorize(context: &RequestContext, topic: &mut RequestedTopic) {
     let denied = || (ErrorCode::TopicAuthorizationFailed, DENIED.to_owned());
     let rejection = match &topic.target {
         Err(_) => return,
-        Ok(TopicRef::Id(id)) => match image.topics().by_id(*id).map(|it| it.name().as_str()) {
-            // The controller may already know the id, so it must not get the request.
-            None => failure(&RequestError::UnknownTopicId(*id)),
-            Some(name) if context.may(Delete, Resource::topic(name)) => return,
-            Some(name) => {
-                let may_describe = context.may_quietly(Describe, Resource::topic(name));
-                topic.name = may_describe.then(|| name.to_owned());
-                denied()
+        Ok(TopicRef::Id(id)) => {
+            match image.topics().by_id(*id).map(|known| known.name().as_str()) {
+                // The controller may already know the id, so it must not get the request.
+                None => failure(&RequestError::UnknownTopicId(*id)),
+                Some(name) if context.may(Delete, Resource::topic(name)) => return,
+                Some(name) => {
+                    let may_describe = context.may_quietly(Describe, Resource::topic(name));
+                    topic.name = may_describe.then(|| name.to_owned());
+                    denied()
+                }
             }
-        },
+        }
         Ok(TopicRef::Name(name)) => {
             let resource = Resource::topic(name);
             if !context.may(Describe, resource) {

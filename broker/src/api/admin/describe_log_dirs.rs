@@ -38,10 +38,10 @@ pub(crate) async fn handle(
         .map(|dir| {
             // List the moves first. A move that ends in between then appears twice instead of never.
             let moves = dirs.moves().towards(dir.path());
-            let future = moves.iter().map(|it| {
-                let entry = entry(it.log.partition(), it.progress.log_bytes);
-                let entry = entry.with_offset_lag(it.progress.offset_lag);
-                (it.log.partition(), entry.with_is_future_key(true))
+            let future = moves.iter().map(|moving| {
+                let entry = entry(moving.log.partition(), moving.progress.log_bytes);
+                let entry = entry.with_offset_lag(moving.progress.offset_lag);
+                (moving.log.partition(), entry.with_is_future_key(true))
             });
             let inside = partitions.iter().filter(|p| p.log.is_in(dir.path()));
             let inside = inside.map(|p| (&p.id, entry(&p.id, p.log.segments().size_in_bytes())));
@@ -76,7 +76,10 @@ fn mark_cordoned(context: &RequestContext, results: &mut [DescribeLogDirsResult]
     let config = broker.config.get();
     for result in results {
         let dir = result.log_dir.as_str();
-        result.is_cordoned = is_cordoned || config.cordoned_dirs().any(|it| it.as_os_str() == dir);
+        result.is_cordoned = is_cordoned
+            || config
+                .cordoned_dirs()
+                .any(|cordoned| cordoned.as_os_str() == dir);
     }
 }
 

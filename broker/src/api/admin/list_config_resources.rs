@@ -34,17 +34,22 @@ pub(crate) async fn handle(
             Some(Topic) => image
                 .topics()
                 .iter()
-                .map(|it| it.name().to_string())
+                .map(|topic| topic.name().to_string())
                 .collect(),
             Some(Broker) | None => image
                 .cluster()
                 .brokers()
-                .map(|it| it.id.to_string())
+                .map(|broker| broker.id.to_string())
                 .collect(),
             // These exist as resources only while they have an override.
             Some(kind @ (Group | ClientMetrics)) => {
-                let resources = image.configs().iter().filter(|(it, _)| it.kind == kind);
-                resources.map(|(it, _)| it.name.clone()).collect()
+                let resources = image
+                    .configs()
+                    .iter()
+                    .filter(|(resource, _)| resource.kind == kind);
+                resources
+                    .map(|(resource, _)| resource.name.clone())
+                    .collect()
             }
         }
     };

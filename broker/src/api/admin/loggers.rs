@@ -48,7 +48,7 @@ pub(super) fn alter(
     };
     if !changes
         .iter()
-        .all(|it| is_valid(it) && names.insert(&it.name))
+        .all(|change| is_valid(change) && names.insert(&change.name))
     {
         let why = "each logger needs one operation: SET with a level, or DELETE";
         return Err((ErrorCode::InvalidRequest, why.to_owned()));

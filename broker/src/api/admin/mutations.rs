@@ -33,7 +33,10 @@ pub(crate) async fn within_quota<T: Mutation, R, F: Future<Output = PerTopic<R>>
     };
     let image = context.broker.metadata.image();
     let default = context.broker.config.num_partitions();
-    let costs: Vec<_> = changes.iter().map(|it| it.cost(&image, default)).collect();
+    let costs: Vec<_> = changes
+        .iter()
+        .map(|change| change.cost(&image, default))
+        .collect();
     // Older versions do not know the error, so they are only throttled.
     let is_strict = context.version()
         >= match context.header.api.api {

@@ -40,9 +40,9 @@ pub(super) fn require(
 pub(super) async fn list_undoable(context: &RequestContext, topic: Option<&str>) -> Vec<Undoable> {
     let image = context.broker.metadata.image();
     let mut entries = listing::undoable(&image);
-    entries.retain(|it| {
-        topic.is_none_or(|name| it.topic == name)
-            && context.may_quietly(Describe, Resource::topic(&it.topic))
+    entries.retain(|entry| {
+        topic.is_none_or(|name| entry.topic == name)
+            && context.may_quietly(Describe, Resource::topic(&entry.topic))
     });
     if !entries.is_empty() {
         listing::add_offsets(&context.broker, &image, &mut entries).await;
@@ -54,7 +54,7 @@ pub(super) async fn list_undoable(context: &RequestContext, topic: Option<&str>)
             .topic(entry.topic_id)
             .filter(|_| entry.cause == Cause::Deletion);
         entry.unexported = kept
-            .and_then(|it| undeleting::unexported(it, &config))
+            .and_then(|topic| undeleting::unexported(topic, &config))
             .map(str::to_owned);
         if topic.is_some() && entry.cause == Cause::LoweredRetention {
             entry.groups = groups_beyond(context, entry).await;
@@ -67,8 +67,10 @@ pub(super) async fn list_undoable(context: &RequestContext, topic: Option<&str>)
 async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String> {
     let hidden = (0..)
         .zip(entry.offsets.iter().flatten())
-        .filter(|it| !it.1.is_empty());
-    let ends: Vec<_> = hidden.map(|(index, it)| (index, it.end)).collect();
+        .filter(|partition| !partition.1.is_empty());
+    let ends: Vec<_> = hidden
+        .map(|(index, offsets)| (index, offsets.end))
+        .collect();
     if ends.is_empty() {
         return Vec::new();
     }
@@ -77,34 +79,36 @@ async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String
         .ask_all(GroupsAt((entry.topic.clone(), ends)))
         .await;
     let mut groups: Vec<_> = replies.into_iter().flatten().flatten().collect();
-    groups.retain(|it| context.may_quietly(Describe, Resource::group(it)));
+    groups.retain(|group_id| context.may_quietly(Describe, Resource::group(group_id)));
     groups.sort();
     groups
 }
 
 pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {
     let image = context.broker.metadata.image();
-    let may_see = |it: Resource<'_>| context.may_quietly(Describe, it);
+    let may_see = |resource: Resource<'_>| context.may_quietly(Describe, resource);
     let partitions = image
         .rewind_history()
         .rewinds_after(after)
-        .filter_map(|it| {
-            let topic = image.topics().by_id(it.topic_id)?.name();
-            let mut report = it
+        .filter_map(|rewind| {
+            let topic = image.topics().by_id(rewind.topic_id)?.name();
+            let mut report = rewind
                 .report
                 .clone()
                 .filter(|_| may_see(Resource::topic(topic)))?;
-            report.lowered.retain(|it| may_see(Resource::group(&it.0)));
+            report
+                .lowered
+                .retain(|lowered| may_see(Resource::group(&lowered.0)));
             report
                 .fenced
-                .retain(|it| may_see(Resource::transactional_id(it)));
+                .retain(|id| may_see(Resource::transactional_id(id)));
             report
                 .torn
-                .retain(|it| may_see(Resource::transactional_id(it)));
+                .retain(|id| may_see(Resource::transactional_id(id)));
             Some(Rewound {
                 topic: topic.to_string(),
-                partition: it.partition,
-                end_offset: it.end_offset,
+                partition: rewind.partition,
+                end_offset: rewind.end_offset,
                 report,
             })
         });
@@ -120,7 +124,7 @@ pub(super) fn find(context: &RequestContext, key: UndoKey) -> Result<Undoable, R
     let gone = || Refusal::Invalid("the records are already restored or purged".to_owned());
     entries
         .into_iter()
-        .find(|it| it.key == key)
+        .find(|entry| entry.key == key)
         .ok_or_else(gone)
 }
 
@@ -161,7 +165,13 @@ pub(super) async fn undo(
         }
         if let Some(kept) = image.undo().topic(topic_id) {
             let exported = undeleting::export_last_records(broker, kept).await;
-            exported.or_else(|it| if undo.accepts_loss { Ok(()) } else { Err(it) })?;
+            exported.or_else(|refusal| {
+                if undo.accepts_loss {
+                    Ok(())
+                } else {
+                    Err(refusal)
+                }
+            })?;
         }
         let cut = listing::newest_cut(broker).await?;
         listing::offsets(broker, &broker.metadata.image(), &cut, &entry).await?;
@@ -172,7 +182,7 @@ pub(super) async fn undo(
         }
         let name = name.to_owned();
         let principal = context.client.principal.to_string();
-        match replaced.map(|it| it.id()) {
+        match replaced.map(|topic| topic.id()) {
             Some(replaced) => Undo::ReplaceTopic {
                 topic_id,
                 replaced,
@@ -203,7 +213,7 @@ fn check_new_name(
 ) -> Result<(), Refusal> {
     let has_acls = |name: &str| image.acls().covers(Resource::topic(name));
     let kept = image.undo().topic(entry.topic_id);
-    let was_closed = has_acls(&entry.topic) || kept.is_some_and(|it| it.had_acls);
+    let was_closed = has_acls(&entry.topic) || kept.is_some_and(|topic| topic.had_acls);
     let is_open = context.authorizer().is_some()
         && context.broker.config.get().settings.allows_without_acl
         && !has_acls(name);
@@ -259,11 +269,12 @@ pub(super) async fn abandon(
 ) -> Result<Vec<Waiting>, Refusal> {
     let broker = &*context.broker;
     let image = context.broker.metadata.image();
-    if let Some(id) = gone
-        .brokers
-        .iter()
-        .find(|id| image.cluster().broker(**id).is_some_and(|it| !it.fenced))
-    {
+    if let Some(id) = gone.brokers.iter().find(|id| {
+        image
+            .cluster()
+            .broker(**id)
+            .is_some_and(|broker| !broker.fenced)
+    }) {
         return Err(Refusal::Invalid(format!(
             "broker {id} is not gone: its session has not ended"
         )));
@@ -351,14 +362,16 @@ pub(super) fn import_name(command: &Command) -> &'static str {
 pub(super) fn import_change(command: &Command) -> Option<Value> {
     let change = match command {
         // A start carries credentials.
-        Command::Start(it) => {
-            json!({"source": it.servers, "topics": it.topics, "acls": it.copies_acls})
+        Command::Start(start) => {
+            json!({"source": start.servers, "topics": start.topics, "acls": start.copies_acls})
         }
-        Command::Promote(it) if it.is_forced || it.ends.is_some() => {
-            json!({"topics": it.topics, "force": it.is_forced})
+        Command::Promote(promotion) if promotion.is_forced || promotion.ends.is_some() => {
+            json!({"topics": promotion.topics, "force": promotion.is_forced})
         }
         Command::Cancel(topics) => json!({"topics": topics}),
-        Command::Restart(it) => json!({"topic": it.topic, "partitions": it.partitions}),
+        Command::Restart(restart) => {
+            json!({"topic": restart.topic, "partitions": restart.partitions})
+        }
         Command::Plan(_) | Command::Status | Command::Promote(_) => return None,
     };
     Some(json!({import_name(command): change}))

@@ -100,7 +100,7 @@ fn check_former_protection(
 ) -> Result<(), Refusal> {
     let image = context.broker.metadata.image();
     let (UndoKey::Topic(id) | UndoKey::Retention(id)) = key;
-    let Some(kept) = image.undo().topic(id).filter(|it| it.had_acls) else {
+    let Some(kept) = image.undo().topic(id).filter(|topic| topic.had_acls) else {
         return Ok(());
     };
     let access = context.require_some_acl(operation, Resource::topic(&kept.name));

@@ -91,7 +91,7 @@ table! {
     TestLogin: "test_login", AnyClient, Ok(context.denied_principal());
     ListBrokenLinks: "broken_links", Registered, Ok(broker.links().own_broken_links().await);
     AskAddress: "caller_address", Broker, Ok(context.client.peer.ip());
-    AskIdentity: "identity", Broker, Ok(identities::own(broker, sender.map(|it| it.broker_id)).await);
+    AskIdentity: "identity", Broker, Ok(identities::own(broker, sender.map(|sender| sender.broker_id)).await);
     ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
     AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;
     AskConsole: "console_question", Broker, delegated::answer(broker, call).await;

@@ -20,8 +20,11 @@ pub(crate) async fn handle(
     });
     let metadata = &context.broker.metadata;
     let refuse = |code, why: String| request.refusal(context.version(), code, &why);
-    let mut types = request.feature_updates.iter().map(|it| it.upgrade_type);
-    if let Some(unknown) = types.find(|it| !(1..=3).contains(it)) {
+    let mut types = request
+        .feature_updates
+        .iter()
+        .map(|update| update.upgrade_type);
+    if let Some(unknown) = types.find(|upgrade_type| !(1..=3).contains(upgrade_type)) {
         let why = format!("upgrade type {unknown} is unknown");
         return refuse(ErrorCode::InvalidUpdateVersion, why);
     }
@@ -32,7 +35,7 @@ pub(crate) async fn handle(
     // Kafka sends the name of the code 0.
     let result = UpdatableFeatureResult::default().with_error_message(some_text("NONE"));
     let updates = request.feature_updates.iter();
-    let results = updates.map(|it| result.clone().with_feature(it.feature.clone()));
+    let results = updates.map(|update| result.clone().with_feature(update.feature.clone()));
     UpdateFeaturesResponse::default()
         .with_error_message(None)
         .with_results(results.collect())

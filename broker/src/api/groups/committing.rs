@@ -35,7 +35,9 @@ impl Errors {
     }
 
     fn get(&self, topic: &str, partition: i32) -> Option<&Option<GroupError>> {
-        let at = self.0.binary_search_by(|it| it.name.as_str().cmp(topic));
+        let at = self
+            .0
+            .binary_search_by(|entry| entry.name.as_str().cmp(topic));
         let partitions = &self.0[at.ok()?].partitions;
         let end = partitions.partition_point(|(index, _)| *index <= partition);
         let (index, error) = partitions[..end].last()?;

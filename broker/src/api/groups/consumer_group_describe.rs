@@ -58,7 +58,9 @@ fn describe(
         (error_codes::for_group(error), why)
     })?;
     let members = group.members.iter();
-    for topic in members.flat_map(|it| it.assignment.iter().chain(&it.target_assignment)) {
+    for topic in
+        members.flat_map(|member| member.assignment.iter().chain(&member.target_assignment))
+    {
         let why = "the group reads a topic that the principal may not describe";
         let access = context.require(Describe, Resource::topic(&topic.name));
         access.map_err(|code| (code, Some(why)))?;

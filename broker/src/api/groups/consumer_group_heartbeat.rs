@@ -63,7 +63,7 @@ async fn heartbeat(
         Ok(_) => Err(GroupError::UnknownServerError.into()),
         Err(error) => Err(error.into()),
     };
-    outcome.map_err(|it| (error_codes::for_group(it.error), it.message))
+    outcome.map_err(|rejection| (error_codes::for_group(rejection.error), rejection.message))
 }
 
 /// Copies the strings, so that the group does not keep the request frame alive.
@@ -89,7 +89,7 @@ fn convert(
         owned: owned.map(|topics| {
             let topics = topics.into_iter();
             topics
-                .map(|it| (TopicId(it.topic_id), it.partitions))
+                .map(|topic| (TopicId(topic.topic_id), topic.partitions))
                 .collect()
         }),
         requires_member_id: context.version() >= 1,

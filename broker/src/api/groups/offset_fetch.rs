@@ -78,7 +78,9 @@ fn fetch(context: &RequestContext, query: &OffsetFetchQuery) -> Result<Vec<Fetch
             .err();
         for p in &mut topic.partitions {
             if denial.is_some() {
-                (p.offset, p.leader_epoch, p.metadata) = (-1, -1, String::new());
+                p.offset = -1;
+                p.leader_epoch = -1;
+                p.metadata = String::new();
             } else if p.leader_epoch == FetchedOffset::COPIED_EPOCH {
                 p.leader_epoch = -1;
             }

@@ -90,7 +90,7 @@ async fn delete(context: &RequestContext, found: Vec<Deletion>) -> Vec<Deletion>
     let wanted: Vec<_> = found.iter().flatten().cloned().collect();
     let old_starts: Vec<_> = wanted
         .iter()
-        .map(|it| it.0.log.log_start_offset())
+        .map(|deletion| deletion.0.log.log_start_offset())
         .collect();
     let deleted = context
         .broker

@@ -197,7 +197,8 @@ fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<S
         return Err(ErrorCode::TopicAuthorizationFailed);
     }
     let sender = context.sender(&request.unknown_tagged_fields);
-    let sender = sender.and_then(|it| it.ok_or_else(|| context.reject_sender("it has no token")));
+    let sender =
+        sender.and_then(|sender| sender.ok_or_else(|| context.reject_sender("it has no token")));
     sender.map(Some).map_err(|_| ErrorCode::NotLeaderOrFollower)
 }
 

@@ -49,9 +49,10 @@ pub(crate) async fn handle(
                 Err(ErrorCode::TopicAuthorizationFailed)
             } else if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
                 Err(ErrorCode::InvalidRequest) // O-1
-            } else if let Some(it) = context.replayed(&topic.name, TopicId::ZERO, p.partition_index)
+            } else if let Some(replayed) =
+                context.replayed(&topic.name, TopicId::ZERO, p.partition_index)
             {
-                Ok(Found::Replayed(it))
+                Ok(Found::Replayed(replayed))
             } else {
                 let replicas = &context.broker.replicas;
                 let found = replicas.by_name(&topic.name, p.partition_index);

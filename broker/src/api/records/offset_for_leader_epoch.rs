@@ -32,7 +32,7 @@ pub(crate) async fn handle(
     let topics: Vec<_> = request
         .topics
         .iter()
-        .map(|it| (it, is_allowed(it)))
+        .map(|topic| (topic, is_allowed(topic)))
         .collect();
     let is_confirmed = confirm_if_needed(context, &topics).await;
     let topics = topics.into_iter().map(|(topic, is_allowed)| async move {

@@ -103,8 +103,8 @@ pub(crate) async fn start(
         }
         results.push((topic, index, result));
     }
-    let mut appended = results.iter().flat_map(|it| &it.2.appended);
-    if appended.any(|it| it.0.replicates_through_bucket()) {
+    let mut appended = results.iter().flat_map(|outcome| &outcome.2.appended);
+    if appended.any(|append| append.0.replicates_through_bucket()) {
         session.remaining_bytes = Some(size_of_val(&results[..]));
     }
     Ok(response::finish(context, acks, timeout_ms, topics, results))

@@ -26,12 +26,12 @@ async fn serve(
     context: &RequestContext,
     request: &ShareAcknowledgeRequest,
 ) -> Result<ShareAcknowledgeResponse, Failure> {
-    let group_id = request.group_id.as_ref().map(|it| it.as_str());
+    let group_id = request.group_id.as_ref().map(|id| id.as_str());
     let member = ShareMember::new(context, group_id, request.member_id.as_deref())?;
     let queues = &context.broker.queues;
     let epoch = request.share_session_epoch;
     queues
-        .with_sessions(|it| it.advance(&member.id, epoch))
+        .with_sessions(|sessions| sessions.advance(&member.id, epoch))
         .map_err(error_codes::for_share_session)?;
     let applied: Vec<_> = request
         .topics
@@ -50,25 +50,25 @@ async fn serve(
         for (index, applied) in applied {
             let mut data = PartitionData::default().with_partition_index(index);
             if let Err((code, why)) = member.confirm(applied, deadline).await {
-                (data.error_code, data.error_message) =
-                    (code.code(), (!why.is_empty()).then(|| text(why)));
+                data.error_code = code.code();
+                data.error_message = (!why.is_empty()).then(|| text(why));
                 let leader = hints.leader(context, code, "", topic.topic_id, index);
                 (
                     data.current_leader.leader_id,
                     data.current_leader.leader_epoch,
-                ) = leader.map_or((-1, -1), |it| (it.leader_id, it.leader_epoch));
+                ) = leader.map_or((-1, -1), |leader| (leader.leader_id, leader.leader_epoch));
             }
             out.partitions.push(data);
         }
         response.responses.push(out);
     }
-    for it in hints.endpoints(context) {
+    for broker in hints.endpoints(context) {
         let endpoint = NodeEndpoint::default()
-            .with_node_id(it.node_id.into())
-            .with_rack(it.rack.map(text));
+            .with_node_id(broker.node_id.into())
+            .with_rack(broker.rack.map(text));
         response
             .node_endpoints
-            .push(endpoint.with_host(text(it.host)).with_port(it.port));
+            .push(endpoint.with_host(text(broker.host)).with_port(broker.port));
     }
     if context.version() >= 2 {
         response.acquisition_lock_timeout_ms = member.settings.record_lock_duration_ms;
@@ -83,7 +83,13 @@ fn apply(
 ) -> Vec<(i32, Applied)> {
     let applied = topic.partitions.iter().map(|partition| {
         let batches = partition.acknowledgement_batches.iter();
-        let batches = batches.map(|it| (it.first_offset, it.last_offset, &*it.acknowledge_types));
+        let batches = batches.map(|batch| {
+            (
+                batch.first_offset,
+                batch.last_offset,
+                &*batch.acknowledge_types,
+            )
+        });
         let id = (TopicId(topic.topic_id), partition.partition_index);
         (
             id.1,

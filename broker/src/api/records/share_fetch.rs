@@ -51,7 +51,7 @@ pub(crate) async fn handle(context: &RequestContext, request: ShareFetchRequest)
 }
 
 async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<Outcome, Failure> {
-    let group_id = request.group_id.as_ref().map(|it| it.as_str());
+    let group_id = request.group_id.as_ref().map(|id| id.as_str());
     let member = ShareMember::new(context, group_id, request.member_id.as_deref())?;
     validate(request).map_err(|why| (ErrorCode::InvalidRequest, why.to_owned()))?;
     let session = session(&member, request)?;
@@ -60,7 +60,13 @@ async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<
         partitions(request).filter(|(_, partition)| has_acknowledgements(partition))
     {
         let batches = partition.acknowledgement_batches.iter();
-        let batches = batches.map(|it| (it.first_offset, it.last_offset, &*it.acknowledge_types));
+        let batches = batches.map(|batch| {
+            (
+                batch.first_offset,
+                batch.last_offset,
+                &*batch.acknowledge_types,
+            )
+        });
         applied.push((
             id,
             member.acknowledge(id, Acknowledgements::parse(batches, request.is_renew_ack)),
@@ -70,7 +76,7 @@ async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<
     let meter = context
         .meter
         .as_ref()
-        .inspect(|it| it.set_group(&member.id.group_id));
+        .inspect(|meter| meter.set_group(&member.id.group_id));
     let mut reply = Reply::new(&session.added);
     let mut throttle_time_ms = meter.map_or(0, |meter| meter.begin_fetch());
     let mut reservations =
@@ -162,7 +168,7 @@ fn demand(context: &RequestContext, request: &ShareFetchRequest) -> Demand {
     let quota = context
         .meter
         .as_ref()
-        .map_or(usize::MAX, |it| it.max_fetch_bytes(false).max(1));
+        .map_or(usize::MAX, |meter| meter.max_fetch_bytes(false).max(1));
     Demand {
         records: request.max_records.into(),
         bytes: size_or_zero(request.max_bytes)
@@ -176,10 +182,12 @@ fn demand(context: &RequestContext, request: &ShareFetchRequest) -> Demand {
 
 fn partitions(request: &ShareFetchRequest) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
     request.topics.iter().flat_map(|topic| {
-        topic
-            .partitions
-            .iter()
-            .map(|it| ((TopicId(topic.topic_id), it.partition_index), it))
+        topic.partitions.iter().map(|partition| {
+            (
+                (TopicId(topic.topic_id), partition.partition_index),
+                partition,
+            )
+        })
     })
 }
 

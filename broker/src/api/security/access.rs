@@ -56,7 +56,7 @@ impl RequestContext {
     ) -> Result<(), ErrorCode> {
         let is_exempt = self
             .authorizer()
-            .is_none_or(|it| it.is_super_user(&self.client.principal));
+            .is_none_or(|authorizer| authorizer.is_super_user(&self.client.principal));
         if is_exempt || self.broker.image().acls().covers(resource) {
             return Ok(());
         }

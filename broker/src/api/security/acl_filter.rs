@@ -21,17 +21,17 @@ pub(crate) const UNKNOWN_ID: &str =
 /// Returns `true` if an ACL request contains the id 0, which Kafka reserves for unknown values. It
 /// treats such a request as malformed.
 pub(crate) fn has_reserved_id(header: &RequestHeader, body: Bytes) -> Result<bool, WireError> {
-    let in_filter = |it: &DeleteAclsFilter| {
-        let kind = it.resource_type_filter;
-        let pattern = it.pattern_type_filter;
-        [kind, pattern, it.operation, it.permission_type].contains(&0)
+    let in_filter = |filter: &DeleteAclsFilter| {
+        let kind = filter.resource_type_filter;
+        let pattern = filter.pattern_type_filter;
+        [kind, pattern, filter.operation, filter.permission_type].contains(&0)
     };
     Ok(if header.api.api == Api::CreateAcls {
         let request: CreateAclsRequest = decode_request(header, body)?;
-        request.creations.iter().any(|it| {
-            let kind = it.resource_type;
-            let pattern = it.resource_pattern_type;
-            [kind, pattern, it.operation, it.permission_type].contains(&0)
+        request.creations.iter().any(|creation| {
+            let kind = creation.resource_type;
+            let pattern = creation.resource_pattern_type;
+            [kind, pattern, creation.operation, creation.permission_type].contains(&0)
         })
     } else if header.api.api == Api::DeleteAcls {
         let request: DeleteAclsRequest = decode_request(header, body)?;

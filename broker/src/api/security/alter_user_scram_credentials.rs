@@ -24,11 +24,14 @@ pub(crate) async fn handle(
     let deletions = request
         .deletions
         .iter()
-        .map(|it| (it.name.as_str(), it.mechanism, None));
-    let upsertions = request
-        .upsertions
-        .iter()
-        .map(|it| (it.name.as_str(), it.mechanism, Some(it)));
+        .map(|deletion| (deletion.name.as_str(), deletion.mechanism, None));
+    let upsertions = request.upsertions.iter().map(|upsertion| {
+        (
+            upsertion.name.as_str(),
+            upsertion.mechanism,
+            Some(upsertion),
+        )
+    });
     let is_too_large = request.deletions.len() + request.upsertions.len() > MAX_RECORDS_PER_USER_OP;
     // Each user's first change, and the number of its changes, up to 2.
     let mut by_user = BTreeMap::new();
@@ -43,7 +46,7 @@ pub(crate) async fn handle(
         let entry = by_user.entry(user).and_modify(|(_, count)| *count = 2);
         entry.or_insert_with(|| (first(), 1_usize));
     }
-    let firsts = by_user.values_mut().map(|it| &mut it.0).collect();
+    let firsts = by_user.values_mut().map(|entry| &mut entry.0).collect();
     lockout::check_users(&context.broker, firsts).await;
     // As in Kafka, an error in the first change hides the repetition. The controller decides that.
     let repeated = by_user
@@ -80,9 +83,9 @@ pub(crate) fn failed(
     code: ErrorCode,
     why: &str,
 ) -> AlterUserScramCredentialsResponse {
-    let deleted = request.deletions.iter().map(|it| &it.name);
+    let deleted = request.deletions.iter().map(|deletion| &deletion.name);
     let users: BTreeSet<_> = deleted
-        .chain(request.upsertions.iter().map(|it| &it.name))
+        .chain(request.upsertions.iter().map(|upsertion| &upsertion.name))
         .collect();
     let result = AlterUserScramCredentialsResult::default()
         .with_error_code(code.code())
@@ -109,8 +112,14 @@ fn change(
         )
     };
     let mechanism = ScramMechanism::from_id(mechanism).ok_or_else(unknown)?;
-    let credential = upsertion
-        .map(|it| credential_of_salted(mechanism, &it.salted_password, &it.salt, it.iterations));
+    let credential = upsertion.map(|upsertion| {
+        credential_of_salted(
+            mechanism,
+            &upsertion.salted_password,
+            &upsertion.salt,
+            upsertion.iterations,
+        )
+    });
     Ok(UserScramCredentialRecord {
         user: user.to_owned(),
         mechanism,

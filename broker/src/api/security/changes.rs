@@ -39,7 +39,7 @@ changes! {
     }
     DeleteTopicsRequest {
         let target = |name: Option<&m::TopicName>, id| {
-            json!({"topic": name.map(|it| it.as_str()), "topic_id": TopicId(id).to_string()})
+            json!({"topic": name.map(|name| name.as_str()), "topic_id": TopicId(id).to_string()})
         };
         if let Some(response) = response {
             for t in &response.responses {
@@ -67,17 +67,17 @@ changes! {
         }
     }
     AlterConfigsRequest {
-        for (at, it) in request.resources.iter().enumerate().filter(|_| !request.validate_only) {
+        for (at, resource) in request.resources.iter().enumerate().filter(|_| !request.validate_only) {
             let code = response.and_then(|r| Some(r.responses.get(at)?.error_code));
-            let names = it.configs.iter().map(|config| config.name.as_str());
-            line(settings(it.resource_type, &it.resource_name, names), code);
+            let names = resource.configs.iter().map(|config| config.name.as_str());
+            line(settings(resource.resource_type, &resource.resource_name, names), code);
         }
     }
     IncrementalAlterConfigsRequest {
-        for (at, it) in request.resources.iter().enumerate().filter(|_| !request.validate_only) {
+        for (at, resource) in request.resources.iter().enumerate().filter(|_| !request.validate_only) {
             let code = response.and_then(|r| Some(r.responses.get(at)?.error_code));
-            let names = it.configs.iter().map(|config| config.name.as_str());
-            line(settings(it.resource_type, &it.resource_name, names), code);
+            let names = resource.configs.iter().map(|config| config.name.as_str());
+            line(settings(resource.resource_type, &resource.resource_name, names), code);
         }
     }
 
@@ -91,28 +91,28 @@ changes! {
     DeleteAclsRequest {
         for (at, filter) in request.filters.iter().enumerate() {
             let result = response.and_then(|r| r.filter_results.get(at));
-            let deleted = result.map(|it| it.matching_acls.len());
+            let deleted = result.map(|result| result.matching_acls.len());
             let target = json!({"filter": acl_filter::parse(filter), "deleted": deleted});
-            line(target, result.map(|it| it.error_code));
+            line(target, result.map(|result| result.error_code));
         }
     }
     AlterUserScramCredentialsRequest {
-        let codes = codes(response.map(|r| &r.results), |it| [(it.user.as_str(), it.error_code)]);
-        let deletions = request.deletions.iter().map(|it| (it.name.as_str(), "delete"));
-        let upsertions = request.upsertions.iter().map(|it| (it.name.as_str(), "set"));
+        let codes = codes(response.map(|r| &r.results), |result| [(result.user.as_str(), result.error_code)]);
+        let deletions = request.deletions.iter().map(|deletion| (deletion.name.as_str(), "delete"));
+        let upsertions = request.upsertions.iter().map(|upsertion| (upsertion.name.as_str(), "set"));
         for (user, action) in deletions.chain(upsertions) {
             line(json!({"user": user, "action": action}), codes.get(user).copied());
         }
     }
     AlterClientQuotasRequest {
-        let codes = codes(response.map(|r| &r.entries), |it| {
-            let parts = it.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()));
-            [(parts.collect::<Entity<'_>>(), it.error_code)]
+        let codes = codes(response.map(|r| &r.entries), |entry| {
+            let parts = entry.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()));
+            [(parts.collect::<Entity<'_>>(), entry.error_code)]
         });
         let mut counts = alter_client_quotas::counts(request);
-        for it in request.entries.iter().filter(|_| !request.validate_only) {
-            let entity = alter_client_quotas::entity_of(it);
-            let quotas: HashMap<_, _> = it.ops.iter().map(|op| (op.key.as_str(), (!op.remove).then_some(op.value))).collect();
+        for entry in request.entries.iter().filter(|_| !request.validate_only) {
+            let entity = alter_client_quotas::entity_of(entry);
+            let quotas: HashMap<_, _> = entry.ops.iter().map(|op| (op.key.as_str(), (!op.remove).then_some(op.value))).collect();
             // The first entry of a repeated entity may have been applied despite the error.
             let is_hidden = counts.remove(&entity).is_some_and(|count| count > 1);
             let code = codes.get(&entity).copied().filter(|_| !is_hidden);
@@ -121,7 +121,7 @@ changes! {
     }
 
     DeleteGroupsRequest {
-        let codes = codes(response.map(|r| &r.results), |it| [(it.group_id.as_str(), it.error_code)]);
+        let codes = codes(response.map(|r| &r.results), |result| [(result.group_id.as_str(), result.error_code)]);
         for group in &request.groups_names {
             line(json!({"group": group.as_str()}), codes.get(group.as_str()).copied());
         }
@@ -201,8 +201,8 @@ changes! {
         }
     }
     UpdateFeaturesRequest {
-        for it in request.feature_updates.iter().filter(|_| !request.validate_only) {
-            let target = json!({"feature": it.feature.as_str(), "level": it.max_version_level});
+        for update in request.feature_updates.iter().filter(|_| !request.validate_only) {
+            let target = json!({"feature": update.feature.as_str(), "level": update.max_version_level});
             line(target, response.map(|r| r.error_code));
         }
     }

@@ -47,12 +47,12 @@ pub(crate) async fn check(
     let image = broker.metadata.image();
     let config = broker.config.get();
     let validator = Validator::new(Arc::clone(&broker.config));
-    let wanted = altered(&image, group, alteration, &validator).map_err(|it| failure(&it))?;
+    let wanted = altered(&image, group, alteration, &validator).map_err(|error| failure(&error))?;
     let stored = image.configs().get(group).map(AsRef::as_ref);
-    let [old, new] = [stored, Some(&wanted)].map(|it| config.share_groups.of_group(it));
+    let [old, new] = [stored, Some(&wanted)].map(|settings| config.share_groups.of_group(settings));
     let name = new.deadletterqueue_topic_name.as_ref();
     let new_name = name.filter(|_| name != old.deadletterqueue_topic_name.as_ref());
-    if let Some(topic) = new_name.map(|it| Resource::topic(it))
+    if let Some(topic) = new_name.map(|name| Resource::topic(name))
         && !context.may_quietly(AlterConfigs, topic)
     {
         let why = "errors.deadletterqueue.topic.name needs Write or AlterConfigs on that topic";
@@ -64,7 +64,7 @@ pub(crate) async fn check(
         // A repeated value passes no check, so it must not reverse a concurrent change.
         let keeps_copies =
             old.deadletterqueue_copy_record_enable && new.deadletterqueue_copy_record_enable;
-        changes.retain(|it| match it.name.as_str() {
+        changes.retain(|change| match change.name.as_str() {
             DEAD_LETTER_TOPIC => name.is_none() || new_name.is_some(),
             DEAD_LETTER_COPY => !keeps_copies,
             _ => true,
@@ -83,7 +83,9 @@ pub(crate) async fn check(
         );
     } else if names(alteration, DEAD_LETTER_TOPIC) {
         // Both are written together, so a concurrent change cannot pair the topic with another owner.
-        let kept = name.and(stored).and_then(|it| it.get(DEAD_LETTER_OWNER));
+        let kept = name
+            .and(stored)
+            .and_then(|settings| settings.get(DEAD_LETTER_OWNER));
         set_owner(alteration, kept.cloned());
     }
     Ok(())
@@ -91,8 +93,8 @@ pub(crate) async fn check(
 
 fn names(alteration: &ConfigAlteration, name: &str) -> bool {
     match alteration {
-        ConfigAlteration::Incremental(changes) => changes.iter().any(|it| it.name == name),
-        ConfigAlteration::Replace(entries) => entries.iter().any(|it| it.0 == name),
+        ConfigAlteration::Incremental(changes) => changes.iter().any(|change| change.name == name),
+        ConfigAlteration::Replace(entries) => entries.iter().any(|entry| entry.0 == name),
     }
 }
 
@@ -103,6 +105,8 @@ fn set_owner(alteration: &mut ConfigAlteration, value: Option<String>) {
             let op = value.as_ref().map_or(ConfigOp::Delete, |_| ConfigOp::Set);
             changes.push(ConfigChange { name, op, value });
         }
-        ConfigAlteration::Replace(entries) => entries.extend(value.map(|it| (name, Some(it)))),
+        ConfigAlteration::Replace(entries) => {
+            entries.extend(value.map(|owner| (name, Some(owner))))
+        }
     }
 }

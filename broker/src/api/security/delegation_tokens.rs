@@ -65,7 +65,8 @@ pub(crate) async fn create(
         ErrorCode::DelegationTokenAuthDisabled
     };
     let mut response = request.refusal(context.version(), code, "");
-    (response.principal_type, response.principal_name) = (text(owner.0), text(owner.1));
+    response.principal_type = text(owner.0);
+    response.principal_name = text(owner.1);
     if context.version() >= 3 {
         response.token_requester_principal_type = text(USER);
         response.token_requester_principal_name = text(requester);

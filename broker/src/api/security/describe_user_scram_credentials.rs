@@ -30,7 +30,7 @@ pub(crate) async fn handle(
     if users.is_empty() {
         let all = ScramMechanism::ALL
             .into_iter()
-            .flat_map(|it| image.scram().iter(it));
+            .flat_map(|mechanism| image.scram().iter(mechanism));
         users.extend(all.map(|(user, _)| (user, false)));
     }
     let describe = |(user, is_repeated): (&str, bool)| {

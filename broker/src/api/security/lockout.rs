@@ -45,12 +45,12 @@ pub(super) async fn check_acls(
     let added = Vec::from_iter(
         added
             .iter()
-            .filter(|it| it.pattern.kind == ResourceType::Cluster),
+            .filter(|acl| acl.pattern.kind == ResourceType::Cluster),
     );
     let deleted = Vec::from_iter(
         deleted
             .iter()
-            .filter(|it| it.kind.is_none_or(|kind| kind == ResourceType::Cluster)),
+            .filter(|filter| filter.kind.is_none_or(|kind| kind == ResourceType::Cluster)),
     );
     let matters = broker.config.get().is_in_cluster() && added.len() + deleted.len() > 0;
     let Some(authorizer) = context.authorizer().filter(|_| matters) else {
@@ -61,20 +61,23 @@ pub(super) async fn check_acls(
     let before = BTreeSet::from_iter(ON_CLUSTER.select(broker.metadata.image().acls()));
     let image = image_of(before.clone());
     let mut after = before.clone();
-    for acl in deleted.iter().flat_map(|it| it.select(image.acls())) {
+    for acl in deleted
+        .iter()
+        .flat_map(|filter| filter.select(image.acls()))
+    {
         after.remove(&acl);
     }
     after.extend(added.into_iter().cloned());
     let mut changed = before.symmetric_difference(&after);
     let only_grants =
-        changed.all(|it| after.contains(it) && it.entry.permission == Permission::Allow);
+        changed.all(|acl| after.contains(acl) && acl.entry.permission == Permission::Allow);
     // A grant takes access away only as the first ACL of an open cluster.
     let is_open = before.is_empty() && broker.config.get().settings.allows_without_acl;
     if before == after || only_grants && !is_open {
         return Ok(());
     }
     let mut all = identities::of_others(broker).await;
-    let own = identities::own(broker, all.first().map(|it| it.0)).await;
+    let own = identities::own(broker, all.first().map(|other| other.0)).await;
     all.insert(0, (broker.node_id, own));
     for (id, identity) in all {
         for (user, address) in [
@@ -88,7 +91,9 @@ pub(super) async fn check_acls(
                 id != broker.node_id && is_revoked_by_name(&before, &after, &principal);
             let is_admitted = |acls| admits(authorizer, acls, &principal, address);
             if !is_evicted && is_admitted(&before) && !is_admitted(&after) {
-                let from = address.map(|it| format!(" from {it}")).unwrap_or_default();
+                let from = address
+                    .map(|address| format!(" from {address}"))
+                    .unwrap_or_default();
                 return Err(refusal(format!(
                     "broker {id} connects to the other nodes{from} as {principal}, which would lose ClusterAction on the cluster: \
                      allow that for all brokers in one request or first for User:*, or add them to super.users"
@@ -106,14 +111,16 @@ pub(super) async fn check_users(
 ) {
     let config = broker.config.get();
     let Some(own) = inter_broker_listener(broker, &config)
-        .and_then(|it| login(&config, it))
+        .and_then(|listener| login(&config, listener))
         .map(Arc::new)
     else {
         return;
     };
-    let deletes = changes
-        .iter()
-        .any(|it| it.as_ref().is_ok_and(|it| it.credential.is_none()));
+    let deletes = changes.iter().any(|change| {
+        change
+            .as_ref()
+            .is_ok_and(|record| record.credential.is_none())
+    });
     let others = if deletes {
         identities::of_others(broker).await
     } else {
@@ -128,10 +135,11 @@ pub(super) async fn check_users(
             None if is_own => Some(broker.node_id),
             None => others
                 .iter()
-                .find(|(_, it)| {
-                    it.user.as_deref().zip(it.mechanism.as_deref()) == Some((user, mechanism))
+                .find(|(_, identity)| {
+                    identity.user.as_deref().zip(identity.mechanism.as_deref())
+                        == Some((user, mechanism))
                 })
-                .map(|it| it.0),
+                .map(|other| other.0),
             Some(new) if is_own => {
                 let old = broker
                     .metadata
@@ -140,7 +148,8 @@ pub(super) async fn check_users(
                     .get(user, record.mechanism)
                     .cloned();
                 let own = Arc::clone(&own);
-                let breaks = move || old.is_some_and(|it| own.fits(&it)) && !own.fits(&new);
+                let breaks =
+                    move || old.is_some_and(|credential| own.fits(&credential)) && !own.fits(&new);
                 broker
                     .cpu
                     .run(breaks)
@@ -183,7 +192,7 @@ pub(crate) async fn check_settings(
     }
     if [None, Some("PLAIN")]
         .into_iter()
-        .all(|it| old.sasl(listener, it) == new.sasl(listener, it))
+        .all(|mechanism| old.sasl(listener, mechanism) == new.sasl(listener, mechanism))
     {
         return Ok(());
     }
@@ -244,11 +253,11 @@ fn is_revoked_by_name(
 ) -> bool {
     let denials = after
         .difference(before)
-        .filter(|it| it.entry.permission == Permission::Deny);
+        .filter(|acl| acl.entry.permission == Permission::Deny);
     before
         .difference(after)
         .chain(denials)
-        .any(|it| it.entry.principal == principal.as_str())
+        .any(|acl| acl.entry.principal == principal.as_str())
 }
 
 /// Returns `true` if the principal has ClusterAction. Without an address, a grant for any host counts.
@@ -258,11 +267,11 @@ fn admits(
     principal: &Principal,
     address: Option<IpAddr>,
 ) -> bool {
-    let widened = acls.iter().cloned().map(|mut it| {
-        if address.is_none() && it.entry.permission == Permission::Allow {
-            "*".clone_into(&mut it.entry.host);
+    let widened = acls.iter().cloned().map(|mut acl| {
+        if address.is_none() && acl.entry.permission == Permission::Allow {
+            "*".clone_into(&mut acl.entry.host);
         }
-        it
+        acl
     });
     let node = Requester {
         principal,

@@ -49,8 +49,8 @@ pub(crate) async fn handle(
         Ok(deleted) => {
             let deleted = topics
                 .iter_mut()
-                .filter(|it| deleted.contains(&TopicId(it.topic_id)));
-            for partition in deleted.flat_map(|it| &mut it.partitions) {
+                .filter(|topic| deleted.contains(&TopicId(topic.topic_id)));
+            for partition in deleted.flat_map(|topic| &mut topic.partitions) {
                 partition.error_code = ErrorCode::UnknownTopicOrPartition.code();
             }
             response.with_responses(topics)

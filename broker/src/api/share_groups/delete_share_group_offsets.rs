@@ -13,8 +13,13 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: DeleteShareGroupOffsetsRequest,
 ) -> DeleteShareGroupOffsetsResponse {
-    let topics: Vec<_> = distinct(&request.topics, |it| it.topic_name.as_str())
-        .map(|it| (&it.topic_name, readable_topic(context, &it.topic_name)))
+    let topics: Vec<_> = distinct(&request.topics, |topic| topic.topic_name.as_str())
+        .map(|topic| {
+            (
+                &topic.topic_name,
+                readable_topic(context, &topic.topic_name),
+            )
+        })
         .collect();
     let ids = topics
         .iter()

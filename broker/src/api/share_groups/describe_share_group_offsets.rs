@@ -33,7 +33,7 @@ pub(crate) async fn handle(
 ) -> DescribeShareGroupOffsetsResponse {
     let peers = context.broker.peers();
     let mut groups = Vec::new();
-    for wanted in distinct(&request.groups, |it| it.group_id.as_str()) {
+    for wanted in distinct(&request.groups, |group| group.group_id.as_str()) {
         consume_budget().await;
         let out = Group::default().with_group_id(wanted.group_id.clone());
         groups.push(match describe(context, &peers, wanted).await {
@@ -56,7 +56,10 @@ async fn describe(
     access.map_err(|code| (code, None))?;
     let recorded = broker.groups.share_partitions(&group_id).map_err(failure)?;
     let mut topics = match &wanted.topics {
-        Some(topics) => topics.iter().map(|it| named_topic(context, it)).collect(),
+        Some(topics) => topics
+            .iter()
+            .map(|topic| named_topic(context, topic))
+            .collect(),
         None => all_topics(context, &recorded),
     };
     let mut places: Vec<_> = rows(&mut topics).map(|(place, _)| place).collect();
@@ -102,7 +105,7 @@ fn named_topic(context: &RequestContext, wanted: &WantedTopic) -> Topic {
         .map(|index| without_offset(*index).with_error_code(code));
     Topic::default()
         .with_topic_name(name.clone())
-        .with_topic_id(topic.map(|it| it.id().0).unwrap_or_default())
+        .with_topic_id(topic.map(|topic| topic.id().0).unwrap_or_default())
         .with_partitions(rows.collect())
 }
 
@@ -117,7 +120,11 @@ fn all_topics(context: &RequestContext, recorded: &[(TopicId, i32)]) -> Vec<Topi
                 Topic::default()
                     .with_topic_name(text(topic.name().as_str()).into())
                     .with_topic_id(topic.id().0)
-                    .with_partitions(same.iter().map(|it| without_offset(it.1)).collect())
+                    .with_partitions(
+                        same.iter()
+                            .map(|partition| without_offset(partition.1))
+                            .collect(),
+                    )
             })
     });
     topics.collect()
@@ -141,7 +148,8 @@ fn fill(row: &mut Partition, state: &StateSummary, end: Option<&Offset>) {
     let Some(start) = state.start_offset else {
         return;
     };
-    (row.start_offset, row.leader_epoch) = (start, state.leader_epoch);
+    row.start_offset = start;
+    row.leader_epoch = state.leader_epoch;
     if let Some(end) = end {
         row.lag = end
             .saturating_sub(start)

@@ -45,7 +45,7 @@ fn describe(context: &RequestContext, id: &str) -> Result<ConsumerGroupDescripti
         let message = (error == GroupError::GroupIdNotFound).then(|| why.to_owned());
         failure(Rejection { error, message })
     })?;
-    for topic in group.members.iter().flat_map(|it| &it.assignment) {
+    for topic in group.members.iter().flat_map(|member| &member.assignment) {
         let why = "the group reads a topic that the principal may not describe";
         let access = context.require(Describe, Resource::topic(&topic.name));
         access.map_err(|code| (code, some_text(why)))?;

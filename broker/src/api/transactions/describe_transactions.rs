@@ -50,7 +50,7 @@ fn describe(
             ),
         }
     }
-    topics.retain(|it| context.may_quietly(Describe, Resource::topic(&it.topic)));
+    topics.retain(|data| context.may_quietly(Describe, Resource::topic(&data.topic)));
     TransactionState::default()
         .with_transactional_id(id.clone())
         .with_transaction_state(text(transaction.state.as_str()))

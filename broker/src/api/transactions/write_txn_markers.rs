@@ -53,7 +53,10 @@ pub(crate) async fn handle(
 }
 
 pub(crate) fn failed(request: &WriteTxnMarkersRequest, code: ErrorCode) -> WriteTxnMarkersResponse {
-    let markers = request.markers.iter().map(|it| result(it, |_, _| code));
+    let markers = request
+        .markers
+        .iter()
+        .map(|marker| result(marker, |_, _| code));
     WriteTxnMarkersResponse::default().with_markers(markers.collect())
 }
 
@@ -72,7 +75,7 @@ async fn write(
         coordinator_epoch: marker.coordinator_epoch,
         // Version 1 cannot express an epoch bump, so Strandline brokers use a custom tagged field.
         raises_epoch: marker.unknown_tagged_fields.contains_key(&RAISES_EPOCH_TAG),
-        sent_ms: sent.and_then(|it| it.first_chunk().copied().map(i64::from_be_bytes)),
+        sent_ms: sent.and_then(|bytes| bytes.first_chunk().copied().map(i64::from_be_bytes)),
     };
     // Tools and older brokers send no leader epoch.
     let field = marker.unknown_tagged_fields.get(&LEADER_EPOCH_TAG);

@@ -110,13 +110,14 @@ impl Balancer {
         let image = self.metadata.image();
         let moves = wanted
             .iter()
-            .filter_map(|it| snapshot::additions(&image, it));
-        let brokers = moves.flat_map(|(_, it, added)| added.into_iter().chain(it.leader));
+            .filter_map(|replicas| snapshot::additions(&image, replicas));
+        let brokers =
+            moves.flat_map(|(_, partition, added)| added.into_iter().chain(partition.leader));
         let mut brokers: BTreeSet<_> = brokers.collect();
         if brokers.is_empty() {
             return vec![Ok(()); wanted.len()];
         }
-        brokers.extend(snapshot::running(&image).filter_map(|(.., it)| it.leader));
+        brokers.extend(snapshot::running(&image).filter_map(|(.., partition)| partition.leader));
         let alive = brokers
             .iter()
             .copied()
@@ -159,7 +160,10 @@ impl Balancer {
         });
         let (plan, mut cluster) = planned.await.ok()?;
         // Requests to the store cost money, so test it only if it matters.
-        let needs_store = plan.moves.iter().any(|it| it.cost.tiered_bytes.is_some());
+        let needs_store = plan
+            .moves
+            .iter()
+            .any(|planned| planned.cost.tiered_bytes.is_some());
         if (!needs_store && plan.running.is_empty()) || !self.is_store_down().await {
             return Some(plan);
         }
@@ -171,7 +175,11 @@ impl Balancer {
     async fn collect(&self, brokers: Vec<BrokerId>, timeout: Duration) -> Snapshot {
         let usages = join_all(brokers.iter().map(|id| self.usage_of(*id, timeout))).await;
         let usages = brokers.into_iter().zip(usages);
-        Snapshot::new(usages.filter_map(|(id, it)| Some((id, it?))).collect())
+        Snapshot::new(
+            usages
+                .filter_map(|(id, usage)| Some((id, usage?)))
+                .collect(),
+        )
     }
 
     async fn usage_of(&self, id: BrokerId, timeout: Duration) -> Option<Usage> {

@@ -109,13 +109,13 @@ impl Rounds {
 
     /// A failure is harmless, because the next round plans again.
     async fn submit(&self, image: &Image, moves: &[&Move], settled_request: Option<i64>) {
-        let planned = moves.iter().filter_map(|it| {
-            let topic = image.topics().by_name(&it.topic)?;
+        let planned = moves.iter().filter_map(|planned| {
+            let topic = image.topics().by_name(&planned.topic)?;
             Some(PlannedMove {
                 topic_id: topic.id(),
-                partition: it.partition,
-                partition_epoch: topic.partition(it.partition)?.partition_epoch,
-                target: it.to.clone(),
+                partition: planned.partition,
+                partition_epoch: topic.partition(planned.partition)?.partition_epoch,
+                target: planned.to.clone(),
             })
         });
         let step = BalancerStep {
@@ -130,12 +130,12 @@ impl Rounds {
                 return tracing::info!(%error, "the balancer could not start its moves: retrying");
             }
         };
-        for (it, _) in moves.iter().zip(started).filter(|(_, started)| *started) {
+        for (planned, _) in moves.iter().zip(started).filter(|(_, started)| *started) {
             let ids =
                 |ids: &[strandline_types::BrokerId]| Vec::from_iter(ids.iter().map(|id| id.0));
             tracing::info!(
-                topic = %it.topic, partition = it.partition, from = ?ids(&it.from), to = ?ids(&it.to),
-                goal = ?it.goal, is_for_traffic = it.is_for_traffic, copy_bytes = it.cost.copy_bytes, "the balancer moves a partition"
+                topic = %planned.topic, partition = planned.partition, from = ?ids(&planned.from), to = ?ids(&planned.to),
+                goal = ?planned.goal, is_for_traffic = planned.is_for_traffic, copy_bytes = planned.cost.copy_bytes, "the balancer moves a partition"
             );
         }
         if settled_request.is_some() {
@@ -145,10 +145,10 @@ impl Rounds {
 
     fn log_obstacles(&mut self, plan: &Plan) {
         let skipped = plan.skipped.iter();
-        let skipped = skipped.filter(|it| it.goal == Goal::Drain || plan.is_settled());
-        let running = plan.running.iter().filter_map(|it| it.obstacle);
+        let skipped = skipped.filter(|skipped| skipped.goal == Goal::Drain || plan.is_settled());
+        let running = plan.running.iter().filter_map(|running| running.obstacle);
         let all = skipped
-            .map(|it| it.obstacle)
+            .map(|skipped| skipped.obstacle)
             .chain(running)
             .chain(plan.pause);
         let all: BTreeSet<_> = all.collect();
@@ -161,7 +161,10 @@ impl Rounds {
 
 /// Returns `true` if a draining broker still holds a replica.
 fn has_drain(image: &Image) -> bool {
-    let draining = image.cluster().brokers().filter(|it| it.is_draining);
+    let draining = image
+        .cluster()
+        .brokers()
+        .filter(|broker| broker.is_draining);
     draining.map(|broker| broker.id).any(|id| {
         let mut partitions = image.topics().iter().flat_map(|topic| topic.partitions());
         partitions.any(|partition| partition.replicas.contains(&id))

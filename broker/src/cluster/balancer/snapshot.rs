@@ -21,10 +21,14 @@ impl Snapshot {
     pub(super) fn new(mut usages: BTreeMap<BrokerId, Usage>) -> Self {
         let replicas = usages.iter_mut().flat_map(|(id, usage)| {
             let replicas = usage.replicas.drain(..);
-            replicas.map(|it| ((it.topic_id, it.partition, *id), it))
+            replicas.map(|replica| ((replica.topic_id, replica.partition, *id), replica))
         });
         let replicas = replicas.collect();
-        let traffic = traffic::rates(usages.values_mut().flat_map(|it| it.traffic.drain(..)));
+        let traffic = traffic::rates(
+            usages
+                .values_mut()
+                .flat_map(|usage| usage.traffic.drain(..)),
+        );
         Self {
             usages,
             replicas,
@@ -84,19 +88,22 @@ impl Snapshot {
         image: &Image,
         wanted: &[NewReplicas],
     ) -> Vec<Result<(), RequestError>> {
-        let free = self.usages.iter().map(|(id, it)| (*id, it.room_bytes));
+        let free = self
+            .usages
+            .iter()
+            .map(|(id, usage)| (*id, usage.room_bytes));
         let mut free: BTreeMap<_, _> = free.collect();
         for (topic_id, index, partition) in running(image) {
             let needed = self
                 .size(topic_id, index, partition)
-                .map_or(0, |it| it.copy_bytes);
+                .map_or(0, |size| size.copy_bytes);
             for id in partition
                 .reassignment()
                 .into_iter()
-                .flat_map(|it| it.adding())
+                .flat_map(|reassignment| reassignment.adding())
             {
                 let replica = self.replicas.get(&(topic_id, index, id));
-                let bytes = needed.saturating_sub(replica.map_or(0, |it| it.local_bytes));
+                let bytes = needed.saturating_sub(replica.map_or(0, |replica| replica.local_bytes));
                 free.entry(id)
                     .and_modify(|left| *left = left.saturating_sub(bytes));
             }
@@ -132,10 +139,10 @@ impl Snapshot {
         let adding = partition.reassignment().into_iter();
         let adding = adding.flat_map(|moving| moving.adding()).filter_map(on);
         Some(Size {
-            local_bytes: in_sync.map(|it| it.local_bytes).max()?,
+            local_bytes: in_sync.map(|replica| replica.local_bytes).max()?,
             copy_bytes: first.copy_bytes,
             tiered_bytes: first.tiered_bytes,
-            copied_bytes: adding.map(|it| it.local_bytes).sum(),
+            copied_bytes: adding.map(|replica| replica.local_bytes).sum(),
             traffic: Traffic::default(),
         })
     }
@@ -145,7 +152,7 @@ impl Snapshot {
 pub(super) fn running(image: &Image) -> impl Iterator<Item = (TopicId, i32, &PartitionImage)> {
     image.topics().iter().flat_map(|topic| {
         let partitions = (0..).zip(topic.partitions());
-        let moving = partitions.filter(|(_, it)| it.reassignment().is_some());
+        let moving = partitions.filter(|(_, partition)| partition.reassignment().is_some());
         moving.map(|(index, partition)| (topic.id(), index, partition))
     })
 }

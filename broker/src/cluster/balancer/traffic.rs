@@ -28,10 +28,11 @@ impl Meter {
             .replace(now)
             .map(|last| now.saturating_duration_since(last).as_secs_f64());
         let weight = (-seconds.unwrap_or(0.0) / MEMORY_SECONDS).exp();
-        self.observed.retain(|_, it| {
-            (it.written, it.read, it.seconds) =
-                (it.written * weight, it.read * weight, it.seconds * weight);
-            it.seconds >= 0.01 || it.written + it.read >= 1.0
+        self.observed.retain(|_, observed| {
+            observed.written *= weight;
+            observed.read *= weight;
+            observed.seconds *= weight;
+            observed.seconds >= 0.01 || observed.written + observed.read >= 1.0
         });
         for partition in partitions {
             let (written, read) = partition.traffic.take();
@@ -39,10 +40,10 @@ impl Meter {
             // Consumers that read from a follower stay there when the leader moves.
             let read = if leads { read } else { 0 };
             if let Some(seconds) = seconds.filter(|_| leads || written > 0) {
-                let it = self.observed.entry(partition.identity()).or_default();
-                it.written += written as f64;
-                it.read += read as f64;
-                it.seconds += if leads { seconds } else { 0.0 };
+                let observed = self.observed.entry(partition.identity()).or_default();
+                observed.written += written as f64;
+                observed.read += read as f64;
+                observed.seconds += if leads { seconds } else { 0.0 };
             }
         }
     }
@@ -50,7 +51,7 @@ impl Meter {
     pub(super) fn report(&self) -> Vec<(TopicId, i32, Observed)> {
         self.observed
             .iter()
-            .map(|(key, it)| (key.0, key.1, *it))
+            .map(|(key, observed)| (key.0, key.1, *observed))
             .collect()
     }
 }
@@ -60,20 +61,20 @@ pub(super) fn rates(
     reports: impl Iterator<Item = (TopicId, i32, Observed)>,
 ) -> HashMap<(TopicId, i32), Traffic> {
     let mut sums: HashMap<_, Observed> = HashMap::new();
-    for (topic_id, index, it) in reports {
+    for (topic_id, index, observed) in reports {
         let sum = sums.entry((topic_id, index)).or_default();
-        (sum.written, sum.read, sum.seconds) = (
-            sum.written + it.written,
-            sum.read + it.read,
-            sum.seconds + it.seconds,
-        );
+        sum.written += observed.written;
+        sum.read += observed.read;
+        sum.seconds += observed.seconds;
     }
-    let rate = |it: Observed| {
-        let seconds = it.seconds.max(MIN_SECONDS);
+    let rate = |observed: Observed| {
+        let seconds = observed.seconds.max(MIN_SECONDS);
         Traffic {
-            written: (it.written / seconds) as u64,
-            read: (it.read / seconds) as u64,
+            written: (observed.written / seconds) as u64,
+            read: (observed.read / seconds) as u64,
         }
     };
-    sums.into_iter().map(|(key, it)| (key, rate(it))).collect()
+    sums.into_iter()
+        .map(|(key, sum)| (key, rate(sum)))
+        .collect()
 }

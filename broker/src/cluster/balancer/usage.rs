@@ -25,7 +25,8 @@ pub(super) fn measure(host: &Host) -> Usage {
         let inside = partitions.iter().zip(&replicas);
         let inside = inside.filter(|(partition, _)| partition.log.is_in(dir.path()));
         // Above the watermark, the broker deletes its copies of tiered records.
-        let copies = inside.map(|(_, it)| it.local_bytes.saturating_sub(it.copy_bytes));
+        let copies =
+            inside.map(|(_, replica)| replica.local_bytes.saturating_sub(replica.copy_bytes));
         let free = free.saturating_add(copies.sum());
         Some(free.saturating_sub(total / 100 * (100 - percent)))
     });

@@ -19,7 +19,7 @@ impl Survey {
     pub(super) fn of(answers: Vec<(BrokerId, Vec<BrokenLink>)>) -> Self {
         let answers = BTreeMap::from_iter(answers);
         let all = answers.values().flatten();
-        let broken = all.filter(|it| it.is_rejected || answers.contains_key(&it.to));
+        let broken = all.filter(|link| link.is_rejected || answers.contains_key(&link.to));
         Self {
             broken: broken.cloned().collect(),
         }
@@ -32,7 +32,7 @@ impl Survey {
             && self
                 .broken
                 .iter()
-                .all(|it| it.from == node || it.to == node)
+                .all(|link| link.from == node || link.to == node)
     }
 
     /// Returns the brokers that cannot connect to `node`, and so cannot follow it.
@@ -40,15 +40,15 @@ impl Survey {
         let inbound = self
             .broken
             .iter()
-            .filter(|it| it.to == node && !it.is_to_voter);
-        inbound.map(|it| it.from).collect()
+            .filter(|link| link.to == node && !link.is_to_voter);
+        inbound.map(|link| link.from).collect()
     }
 
     /// Returns the number of voters that reject `node`.
     pub(crate) fn voters_that_reject(&self, node: BrokerId) -> usize {
         self.broken
             .iter()
-            .filter(|it| it.from == node && it.is_to_voter && it.is_rejected)
+            .filter(|link| link.from == node && link.is_to_voter && link.is_rejected)
             .count()
     }
 
@@ -118,11 +118,11 @@ mod tests {
     fn only_the_end_of_all_broken_links_is_singled_out() {
         let one = survey(&[(1, &[3], &[]), (2, &[3], &[]), (3, &[], &[])]);
         assert_eq!(
-            [1, 2, 3].map(|it| one.singles_out(BrokerId(it))),
+            [1, 2, 3].map(|id| one.singles_out(BrokerId(id))),
             [false, false, true]
         );
         assert_eq!(one.locked_out_by(BrokerId(3)), [BrokerId(1), BrokerId(2)]);
         let all = survey(&[(1, &[2, 3], &[]), (2, &[1, 3], &[]), (3, &[1, 2], &[])]);
-        assert!((1..=3).all(|it| !all.singles_out(BrokerId(it))));
+        assert!((1..=3).all(|id| !all.singles_out(BrokerId(id))));
     }
 }

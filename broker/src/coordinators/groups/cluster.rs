@@ -79,7 +79,7 @@ impl Cluster for ClusterView {
         self.image
             .undo()
             .topic(id)
-            .is_some_and(|it| !it.window.is_purging)
+            .is_some_and(|topic| !topic.window.is_purging)
     }
 
     fn last_rewind(&self, id: TopicId) -> i64 {

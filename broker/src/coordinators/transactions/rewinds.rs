@@ -45,16 +45,16 @@ impl KnownRewinds {
             last_stamp: image.rewind_history().last_stamp(),
             ..Rewinds::default()
         };
-        for it in image.rewind_history().rewinds_after(0) {
-            let mut names = names(&image, (it.topic_id, it.partition)).into_iter();
+        for rewind in image.rewind_history().rewinds_after(0) {
+            let mut names = names(&image, (rewind.topic_id, rewind.partition)).into_iter();
             next.stamps
-                .extend(names.next().map(|name| (name, it.stamp)));
+                .extend(names.next().map(|name| (name, rewind.stamp)));
             let deleted_ms = image
                 .rewind_history()
-                .restored(it.topic_id)
-                .map_or(0, |it| it.deleted_ms);
+                .restored(rewind.topic_id)
+                .map_or(0, |restored| restored.deleted_ms);
             next.renamed
-                .extend(names.map(|name| (name, (it.stamp, deleted_ms))));
+                .extend(names.map(|name| (name, (rewind.stamp, deleted_ms))));
         }
         let next = Arc::new(next);
         self.known.store(Arc::clone(&next));
@@ -73,14 +73,14 @@ impl KnownRewinds {
 /// Returns a partition's name, and the one that it had before an undelete, if that differs.
 fn names(image: &Image, key: (TopicId, i32)) -> Vec<TopicPartition> {
     let (id, index) = key;
-    let Some(name) = image.topics().by_id(id).map(|it| it.name()) else {
+    let Some(name) = image.topics().by_id(id).map(|topic| topic.name()) else {
         return Vec::new();
     };
     let former = image
         .rewind_history()
         .restored(id)
-        .map(|it| &it.former_name)
-        .filter(|it| *it != name);
+        .map(|restored| &restored.former_name)
+        .filter(|former| *former != name);
     let all = std::iter::once(name).chain(former);
     all.map(|name| TopicPartition::new(name.clone(), index))
         .collect()
@@ -95,23 +95,32 @@ pub(super) fn answer(
 ) -> Result<(), LoadError> {
     let names: Vec<_> = questions
         .iter()
-        .map(|it| names(image, it.partition))
+        .map(|question| names(image, question.partition))
         .collect();
     // This comes first: a producer that is not live has its last outcome in the log.
-    let live: HashSet<_> = match questions.iter().any(|it| it.is_serving) {
-        true => shard.read(|it| it.live_producers().collect()),
+    let live: HashSet<_> = match questions.iter().any(|question| question.is_serving) {
+        true => shard.read(|state| state.live_producers().collect()),
         false => HashSet::new(),
     };
-    let known_ms = |it: &OpenTransaction| {
-        it.unfinished_ms
-            .max(it.previous_marker_ms.max(it.later_marker_ms).unwrap_or(0))
+    let known_ms = |transaction: &OpenTransaction| {
+        transaction.unfinished_ms.max(
+            transaction
+                .previous_marker_ms
+                .max(transaction.later_marker_ms)
+                .unwrap_or(0),
+        )
     };
-    let times = questions
-        .iter()
-        .flat_map(|it| it.open.iter().map(known_ms).chain(it.lost_since_ms));
+    let times = questions.iter().flat_map(|question| {
+        question
+            .open
+            .iter()
+            .map(known_ms)
+            .chain(question.lost_since_ms)
+    });
     // A decision can wait for its markers for any length of time, and has no later record until then.
-    let oldest_ms = shard.read(|it| it.oldest_open_start_ms());
-    let times = times.chain(oldest_ms.filter(|_| questions.iter().any(|it| !it.open.is_empty())));
+    let oldest_ms = shard.read(|state| state.oldest_open_start_ms());
+    let times = times
+        .chain(oldest_ms.filter(|_| questions.iter().any(|question| !question.open.is_empty())));
     let mut history = History::of(names.iter().flatten().cloned().collect());
     if let Some(since_ms) = times.min() {
         read(
@@ -133,16 +142,18 @@ pub(super) fn answer(
         let torn = question
             .lost_since_ms
             .into_iter()
-            .flat_map(|it| history.committed_since(names, it));
+            .flat_map(|since_ms| history.committed_since(names, since_ms));
         answer.torn.extend(torn.map(str::to_owned));
         let rewind = image
             .rewind_history()
             .last_rewind(question.partition.0, question.partition.1);
         for (name, rewind) in names.iter().zip(rewind.into_iter().cycle()) {
-            shard.read(|it| {
-                answer
-                    .fenced
-                    .extend(it.fenced_for(name, rewind.stamp).map(ToString::to_string))
+            shard.read(|state| {
+                answer.fenced.extend(
+                    state
+                        .fenced_for(name, rewind.stamp)
+                        .map(ToString::to_string),
+                )
             });
         }
     }
@@ -172,7 +183,9 @@ fn read(partition: &Partition, since_ms: i64, history: &mut History) -> Result<(
             let record = record?;
             let key = record.key.as_deref().map(RecordKey::decode);
             match (key, record.value.as_deref().map(decode_value)) {
-                (Some(Ok(RecordKey::TransactionalId(id))), Some(Ok(it))) => history.feed(&id, &it),
+                (Some(Ok(RecordKey::TransactionalId(id))), Some(Ok(transaction))) => {
+                    history.feed(&id, &transaction)
+                }
                 (_, None) => {}
                 _ => history.note_gap(header.max_timestamp),
             }

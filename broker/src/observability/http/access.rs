@@ -93,7 +93,9 @@ pub(super) async fn check(
     }
     match login {
         Some(login) if !is_public && !is_trusted => {
-            let challenges = login.challenges().map(|it| (header::WWW_AUTHENTICATE, it));
+            let challenges = login
+                .challenges()
+                .map(|challenge| (header::WWW_AUTHENTICATE, challenge));
             let text = "this path requires a login\n";
             (StatusCode::UNAUTHORIZED, AppendHeaders(challenges), text).into_response()
         }

@@ -24,8 +24,8 @@ pub(super) fn readyz(health: &Health, node: Option<&Node>, with_names: bool) -> 
             "every log directory is offline\n".to_owned()
         }
         _ if broker
-            .and_then(|it| it.replay())
-            .is_some_and(|it| !it.has_store()) =>
+            .and_then(|broker| broker.replay())
+            .is_some_and(|replay| !replay.has_store()) =>
         {
             "the source's bucket does not respond\n".to_owned()
         }

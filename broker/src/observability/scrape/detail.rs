@@ -42,7 +42,7 @@ impl Detail {
         for (labels, value) in samples {
             folded
                 .entry(labels)
-                .and_modify(|it| *it = combine(*it, value))
+                .and_modify(|total| *total = combine(*total, value))
                 .or_insert(value);
         }
         folded.into_iter().collect()

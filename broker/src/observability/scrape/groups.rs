@@ -21,7 +21,7 @@ const CONSUMER_STATES: [GroupState; 2] = [GroupState::Assigning, GroupState::Rec
 pub(super) fn write(page: &mut Page, groups: &[Group], detail: Detail, now_ms: i64) {
     let all = Vec::from_iter(groups);
     // The names of Kafka's exporters cover no share groups.
-    let consumers = Vec::from_iter(groups.iter().filter(|it| !it.is_share()));
+    let consumers = Vec::from_iter(groups.iter().filter(|group| !group.is_share()));
     write_states(page, groups);
     write_members(page, "strandline_group_members", "group", &all);
     write_members(
@@ -135,7 +135,7 @@ fn write_states(page: &mut Page, groups: &[Group]) {
     let states = STATES.into_iter().chain(CONSUMER_STATES);
     let counts = states.map(|state| (Labels::of("state", state.as_str()), count(state)));
     page.gauges(&["strandline_groups"], help, counts);
-    let of_type = |kind: &'static str| groups.iter().filter(move |it| it.group_type == kind);
+    let of_type = |kind: &'static str| groups.iter().filter(move |group| group.group_type == kind);
     let kinds = ["classic", "consumer", "share"]
         .map(|kind| (Labels::of("protocol", kind), of_type(kind).count()));
     page.gauges(&["strandline_groups_by_protocol"], help, kinds);
@@ -144,7 +144,9 @@ fn write_states(page: &mut Page, groups: &[Group]) {
     page.gauge(&[all], help, of_type("classic").count());
     for state in STATES {
         let name = format!("{all}{}", state.as_str().to_ascii_lowercase());
-        let count = of_type("classic").filter(|it| it.state == state).count();
+        let count = of_type("classic")
+            .filter(|group| group.state == state)
+            .count();
         page.gauge(&[&name], "Groups in this state", count);
     }
     let state = |g: &Group| (Labels::of("group", &g.id).and("state", g.state.as_str()), 1);

@@ -22,7 +22,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker) {
         "Brokers whose default retention is shorter than the one that applies",
         image
             .default_retentions()
-            .filter(|it| Some(it.1) != longest)
+            .filter(|retention| Some(retention.1) != longest)
             .count(),
     );
 }

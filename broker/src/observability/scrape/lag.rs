@@ -30,7 +30,7 @@ pub(crate) use crate::observability::scrape::lag::positions::{Group, Position};
 const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// A topic, a partition index and an offset.
-type Place = (TopicId, i32, Offset);
+type GroupPosition = (TopicId, i32, Offset);
 
 /// What a leader reported about a place.
 #[derive(Debug, Clone, Copy)]
@@ -56,7 +56,7 @@ impl Report {
 #[derive(Debug)]
 pub(crate) struct LagReader {
     peers: Peers,
-    reports: HashMap<Place, Report>,
+    reports: HashMap<GroupPosition, Report>,
 }
 
 impl LagReader {
@@ -102,7 +102,11 @@ impl LagReader {
         groups
     }
 
-    async fn ask(&self, leader: Leader<'_>, wanted: Vec<Question>) -> HashMap<Place, Report> {
+    async fn ask(
+        &self,
+        leader: Leader<'_>,
+        wanted: Vec<Question>,
+    ) -> HashMap<GroupPosition, Report> {
         let now = leader.broker.clock.monotonic();
         let ends = leader.high_watermarks(&wanted).await;
         let mut reports = HashMap::new();

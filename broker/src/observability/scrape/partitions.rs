@@ -153,7 +153,7 @@ fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
 
 fn write_damage(page: &mut Page, broker: &Broker) {
     let found = repair::findings(&broker.host());
-    let [disk, bucket] = ["disk", "bucket"].map(|it| Labels::of("place", it));
+    let [disk, bucket] = ["disk", "bucket"].map(|place| Labels::of("place", place));
     page.gauges(
         &["strandline_damage_findings"],
         "Damaged ranges in this broker's logs, and damaged or missing objects of its chains, that are not repaired",

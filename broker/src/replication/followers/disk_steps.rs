@@ -32,7 +32,7 @@ impl DiskSteps {
         mut step: Step,
         clock: &Clock,
     ) -> Option<Result<(), String>> {
-        if self.0.values().filter(|it| it.0 == dir).count() >= MAX_STEPS_PER_DIR {
+        if self.0.values().filter(|running| running.0 == dir).count() >= MAX_STEPS_PER_DIR {
             return None;
         }
         let result = clock.timeout(STEP_WAIT, &mut step).await.ok();

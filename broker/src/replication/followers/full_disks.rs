@@ -20,7 +20,9 @@ pub(super) async fn free(broker: &Arc<Broker>) {
         }
         let mut silent = HashSet::new();
         for partition in broker.replicas.led_and_followed() {
-            let leader = Follower::of(&partition).leader_to_follow().map(|it| it.0);
+            let leader = Follower::of(&partition)
+                .leader_to_follow()
+                .map(|leader| leader.0);
             if !partition.log.disk().is_full() || silent.contains(&leader) {
                 continue;
             }

@@ -57,7 +57,7 @@ impl Link {
         let tags = &mut request.unknown_tagged_fields;
         tags.insert(SENDER_TAG, self.peers.stamp());
         let parcels = (self.path == Path::Bucket).then(|| broker.usable_parcels());
-        let parcels = parcels.flatten().map(|it| &**it);
+        let parcels = parcels.flatten().map(|parcels| &**parcels);
         if broker.zones.is_distant(self.leader) {
             let offer = self.inbox.offer(parcels);
             tags.insert(ENVELOPE_TAG, offer.encode());

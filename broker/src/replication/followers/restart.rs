@@ -72,11 +72,11 @@ impl Work for Restarts {
 
     fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
         let asked = partition.memory(Kind::Restart);
-        let asked = asked.and_then(|it| it.downcast::<Request>().ok());
+        let asked = asked.and_then(|memory| memory.downcast::<Request>().ok());
         Some(Need {
             rank: 0,
             is_heavy: partition.config().remote_storage_enable
-                && asked.is_none_or(|it| it.1.is_none()),
+                && asked.is_none_or(|request| request.1.is_none()),
         })
     }
 
@@ -88,7 +88,7 @@ impl Work for Restarts {
 impl Restarts {
     async fn run(self, partition: Arc<Partition>) -> Outcome {
         let asked = partition.remember(Kind::Restart, None);
-        let asked = asked.and_then(|it| it.downcast::<Request>().ok());
+        let asked = asked.and_then(|memory| memory.downcast::<Request>().ok());
         let Some((position, first)) = asked.map(Arc::unwrap_or_clone) else {
             return Outcome::SKIPPED;
         };
@@ -107,8 +107,8 @@ impl Restarts {
         let current = image
             .topics()
             .by_id(topic_id)
-            .and_then(|it| it.partition(index));
-        if current.is_none_or(|it| it.leader != Some(position.leader)) {
+            .and_then(|topic| topic.partition(index));
+        if current.is_none_or(|state| state.leader != Some(position.leader)) {
             return Outcome::SKIPPED;
         }
         Outcome::failed(error, false)
@@ -172,7 +172,7 @@ async fn restart(
     let local = on_leader.next_offset;
     let chain = broker.replicas.fresh_chain(partition);
     let chain =
-        chain.filter(|it| it.exists() && Follower::of(partition).needs_chain(stored, local));
+        chain.filter(|chain| chain.exists() && Follower::of(partition).needs_chain(stored, local));
     // K-4: the leader may lack the tombstones of the chain too. Otherwise the new log skips to its end later.
     let chain = chain.filter(|_| !position.is_outdated || stored < local);
     let in_bucket = match &chain {
@@ -182,13 +182,13 @@ async fn restart(
         None => None,
     };
     let start = in_bucket
-        .map(|it| match it.lost_idle_producers {
+        .map(|start| match start.lost_idle_producers {
             // The leader has all producers.
             Some(_) => RemoteStart {
                 producer_snapshot: Bytes::new(),
-                ..it.start
+                ..start.start
             },
-            None => it.start,
+            None => start.start,
         })
         .filter(|start| start.next_offset >= local);
     if start.is_none() && chain.is_some() && stored < local {

@@ -33,7 +33,7 @@ impl SlowWrites {
     /// Waits briefly until the partitions are written up to their offsets, except for the slow ones.
     pub(super) async fn wait(&mut self, ends: Vec<(Arc<Partition>, i64)>, clock: &Clock) {
         let began = clock.instant();
-        let quick = ends.iter().filter(|it| !self.slow.contains(&key(&it.0)));
+        let quick = ends.iter().filter(|end| !self.slow.contains(&key(&end.0)));
         let written = quick.map(|(partition, end)| Follower::of(partition).written_up_to(*end));
         let _ = clock.timeout(SLOW_WRITE, join_all(written)).await;
         for (partition, _) in ends {

@@ -57,7 +57,7 @@ impl ConsoleQuotas {
     ) -> (Option<Arc<Meter>>, Option<Instant>) {
         let mut sessions = self.0.lock();
         if sessions.len() > MAX_SESSIONS {
-            sessions.retain(|_, it| it.muted_until().is_some());
+            sessions.retain(|_, session| session.muted_until().is_some());
         }
         let session = sessions
             .entry((principal.clone(), [api == Api::Fetch, api == Api::Produce]))

@@ -30,7 +30,7 @@ pub(crate) struct Hosts {
 impl Hosts {
     /// Takes the names from the current quotas.
     pub(super) fn follow(&self, quotas: &QuotasImage) {
-        let is_shortest = |name: &str| name.parse().is_ok_and(|it| shortest(it) == name);
+        let is_shortest = |name: &str| name.parse().is_ok_and(|address| shortest(address) == name);
         let mut names = quotas.ip_names();
         names.retain(|name| !is_shortest(name));
         let mut known = self.names.lock();
@@ -65,7 +65,7 @@ impl Hosts {
             }
             let pairs = found
                 .iter()
-                .flat_map(|(name, all)| all.iter().map(|it| (*it, name.clone())));
+                .flat_map(|(name, all)| all.iter().map(|address| (*address, name.clone())));
             *self.by_address.write() = pairs.collect();
             if names.is_empty() {
                 self.changed.notified().await;
@@ -87,7 +87,7 @@ pub(crate) async fn resolve(name: &str, deadline: Instant, clock: &Clock) -> Opt
     }
     let lookup = clock.timeout_at(deadline, tokio::net::lookup_host((name, 0)));
     let found = lookup.await.ok()?.ok()?.take(MAX_ADDRESSES);
-    Some(found.map(|it| it.ip().to_canonical()).collect())
+    Some(found.map(|address| address.ip().to_canonical()).collect())
 }
 
 fn shortest(address: IpAddr) -> String {

@@ -76,12 +76,12 @@ impl Envelope {
         let mut found = originals.unwrap_or_default().iter().peekable();
         for (offset, cause) in due
             .iter()
-            .flat_map(|it| it.offsets.clone().map(move |offset| (offset, it)))
+            .flat_map(|letters| letters.offsets.clone().map(move |offset| (offset, letters)))
         {
             if offset >= end {
                 break;
             }
-            let mut content = match found.next_if(|it| it.offset == offset) {
+            let mut content = match found.next_if(|record| record.offset == offset) {
                 Some(record) => Content::Copy(record),
                 None if originals.is_some() => Content::Omitted(IS_GONE, None),
                 None => Content::Nothing,
@@ -102,7 +102,7 @@ impl Envelope {
                     let key = record
                         .key
                         .as_deref()
-                        .filter(|it| it.len() < self.room.sure_bytes() / 4);
+                        .filter(|key| key.len() < self.room.sure_bytes() / 4);
                     content = Content::Omitted(IS_TOO_LARGE, key);
                 }
                 self.append(&mut batch, offset, cause, content, usize::MAX)?;
@@ -164,7 +164,7 @@ impl Envelope {
             offset,
             cause.delivery_count.into(),
         ]
-        .map(|it: i64| it.to_string());
+        .map(|number: i64| number.to_string());
         let mut own = vec![
             ("__dlq.errors.topic", self.source.topic.as_str()),
             ("__dlq.errors.partition", &partition),
@@ -183,7 +183,8 @@ impl Envelope {
                 key = own_key;
             }
             Content::Copy(record) => {
-                (key, value) = (record.key.as_deref(), record.value.as_deref());
+                key = record.key.as_deref();
+                value = record.value.as_deref();
                 headers.extend(
                     record
                         .headers

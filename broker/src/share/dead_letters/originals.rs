@@ -63,8 +63,8 @@ pub(super) async fn read(
 
 fn select(read: &LogRead, due: &[DeadLetters]) -> Result<(Vec<Record>, Offset), PartitionError> {
     let is_due = |first: Offset, last: Offset| {
-        let next = due.get(due.partition_point(|it| it.offsets.end <= first));
-        next.is_some_and(|it| it.offsets.start <= last)
+        let next = due.get(due.partition_point(|letters| letters.offsets.end <= first));
+        next.is_some_and(|letters| letters.offsets.start <= last)
     };
     let mut found = Vec::new();
     let mut decoded_bytes = 0;
@@ -85,10 +85,10 @@ fn select(read: &LogRead, due: &[DeadLetters]) -> Result<(Vec<Record>, Offset), 
             let fields = record
                 .headers
                 .iter()
-                .map(|it| &it.1)
+                .map(|header| &header.1)
                 .chain([&record.key, &record.value]);
             decoded_bytes +=
-                size_of::<Record>() + fields.flatten().map(|it| it.len()).sum::<usize>();
+                size_of::<Record>() + fields.flatten().map(|field| field.len()).sum::<usize>();
             found.extend(is_due(record.offset, record.offset).then_some(record));
         }
     }

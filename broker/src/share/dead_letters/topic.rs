@@ -94,7 +94,9 @@ impl<'a> Target<'a> {
             return Err(TopicError::Disabled(name.clone()));
         }
         let index = source.partition % i32::try_from(topic.partitions().len()).unwrap_or(1).max(1);
-        let leader = topic.partition(index).and_then(|it| it.leader);
+        let leader = topic
+            .partition(index)
+            .and_then(|partition| partition.leader);
         let leader = leader.ok_or_else(|| failed(format!("partition {index} has no leader")))?;
         Ok(Self {
             name,

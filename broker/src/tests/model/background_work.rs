@@ -74,7 +74,7 @@ impl Script {
         let look = tokio::time::timeout(Duration::from_secs(60), self.looks.recv());
         assert_eq!(look.await.unwrap().unwrap().id, world.partition(topic).id);
         // The runtime has one thread, and the scheduler starts jobs before it waits again.
-        self.jobs.try_recv().ok().map(|it| it.1)
+        self.jobs.try_recv().ok().map(|job| job.1)
     }
 }
 

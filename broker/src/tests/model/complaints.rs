@@ -111,7 +111,8 @@ async fn follower() -> (World, Arc<Partition>) {
     let other = BrokerId(9);
     let replicas = || Some([world.broker().node_id, other].into_iter().collect());
     change_partition(&world, &image, TOPICS[TIERED], |change| {
-        (change.replicas, change.isr) = (replicas(), replicas());
+        change.replicas = replicas();
+        change.isr = replicas();
         change.leader = Some(Some(other));
     })
     .await;

@@ -79,7 +79,10 @@ async fn a_restore_that_would_reuse_offsets_of_the_cut_waits_for_an_operator() {
         write(&world, TIERED, 1).await;
         take_cut(world.broker()).await;
     }
-    falsify(&world, |log| log.pieces.retain(|it| it.base_offset != 1)).await;
+    falsify(&world, |log| {
+        log.pieces.retain(|piece| piece.base_offset != 1)
+    })
+    .await;
     let id = world.partition(TIERED).id.clone();
     fs::remove_dir_all(world.stop_for_changes().await.join("log")).unwrap();
     world.start().await;

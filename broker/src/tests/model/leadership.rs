@@ -314,7 +314,8 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
     let other = BrokerId(9);
     let replicas = || Some([world.broker().node_id, other].into_iter().collect());
     change_partition(&world, &image, TOPICS[TIERED], |change| {
-        (change.replicas, change.isr) = (replicas(), replicas());
+        change.replicas = replicas();
+        change.isr = replicas();
         change.leader = Some(Some(other));
     })
     .await;

@@ -32,7 +32,7 @@ async fn a_late_deletion_or_reset_leaves_newer_state_alone() {
             .share_states
             .serve(Some(&sender), vec![(0, key, request)])
             .await;
-        replies.remove(0).map(|it| it.start_offset)
+        replies.remove(0).map(|state| state.start_offset)
     };
     let deadline = Deadline::begin();
     while send(me.broker_id, 5, StateRequest::Reset { start_offset: 7 })

@@ -244,7 +244,9 @@ impl World {
         .is_some()
         {
             let waiting = self.broker().replicas.waiting_for_restore();
-            let is_stuck = waiting.iter().any(|it| !matches!(it.1, Obstacle::Other(_)));
+            let is_stuck = waiting
+                .iter()
+                .any(|partition| !matches!(partition.1, Obstacle::Other(_)));
             assert!(!is_stuck && !deadline.is_over(), "{waiting:?}");
         }
         self.shrink_segments();
@@ -431,7 +433,8 @@ fn cut_last_batch(partition: &Path) {
     let mut next = 0;
     while next < bytes.len() {
         let header = BatchHeader::parse(&bytes[next..]).unwrap();
-        (last, next) = (next, next + header.size_in_bytes());
+        last = next;
+        next += header.size_in_bytes();
     }
     let file = fs::OpenOptions::new().write(true).open(newest).unwrap();
     file.set_len(last as u64).unwrap();

@@ -8,7 +8,7 @@ const KB: u64 = 1000;
 fn loaded(rates: &[(u64, u64)], replicas: usize, added: usize) -> Cluster {
     let assignment: Vec<Vec<_>> = (0..)
         .take(rates.len())
-        .map(|at| (at..).take(replicas).map(|it| it % 3).collect())
+        .map(|at| (at..).take(replicas).map(|position| position % 3).collect())
         .collect();
     let mut cluster = cluster(
         &"a".repeat(3 + added),
@@ -30,14 +30,14 @@ fn loaded(rates: &[(u64, u64)], replicas: usize, added: usize) -> Cluster {
 /// Returns the largest distance of a broker from the mean, in percent.
 fn deviation(plan: &Plan) -> u64 {
     let of = |rate: fn(Share) -> u64| {
-        let rates = plan.brokers.iter().map(|it| rate(it.before));
+        let rates = plan.brokers.iter().map(|broker| rate(broker.before));
         let mean = rates.clone().sum::<u64>() / plan.brokers.len() as u64;
         rates
-            .map(|it| 100 * it.abs_diff(mean) / mean)
+            .map(|rate| 100 * rate.abs_diff(mean) / mean)
             .max()
             .unwrap()
     };
-    of(|it| it.led_bytes_per_second).max(of(|it| it.stored_bytes_per_second))
+    of(|share| share.led_bytes_per_second).max(of(|share| share.stored_bytes_per_second))
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn leaders_move_if_that_is_enough() {
         .collect();
     let mut cluster = loaded(&rates, 3, 0);
     let first = plan(&cluster, BALANCE);
-    assert!(first.moves.iter().all(|it| !it.changes_replicas()));
+    assert!(first.moves.iter().all(|step| !step.changes_replicas()));
     assert_eq!(first.next_moves(32).len(), 4);
     assert_eq!(deviation(&settle(&mut cluster, BALANCE, 32, 32)), 0);
 }
@@ -60,7 +60,7 @@ fn a_partition_that_is_too_large_keeps_no_others_beside_it() {
     let most = settled
         .brokers
         .iter()
-        .map(|it| it.before.led_bytes_per_second)
+        .map(|broker| broker.before.led_bytes_per_second)
         .max();
     assert_eq!(most, Some(10_000 * KB));
 }
@@ -82,7 +82,7 @@ proptest! {
         let mut cluster = loaded(&rates, replicas, 1);
         let settled = settle(&mut cluster, BALANCE, limit, limit);
         prop_assert!(deviation(&settled) <= 20, "{:?}", settled.brokers);
-        for (size, percent) in cluster.partitions.iter_mut().filter_map(|it| it.size.as_mut()).zip(noise) {
+        for (size, percent) in cluster.partitions.iter_mut().filter_map(|partition| partition.size.as_mut()).zip(noise) {
             size.traffic = Traffic { written: size.traffic.written * percent / 100, read: size.traffic.read * percent / 100 };
         }
         let later = plan(&cluster, BALANCE);

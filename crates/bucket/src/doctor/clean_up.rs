@@ -119,9 +119,9 @@ async fn delete_versions(context: &CheckContext<'_>) -> Option<()> {
         .version
         .iter()
         .chain(&found.delete_marker)
-        .filter(|it| it.key.starts_with(&prefix));
-    let delete = async |it: &Version| {
-        let url = &rest.url(&it.key, &[("versionId", &it.version_id)]);
+        .filter(|version| version.key.starts_with(&prefix));
+    let delete = async |version: &Version| {
+        let url = &rest.url(&version.key, &[("versionId", &version.version_id)]);
         let delete = || async move { Ok((rest.send(Request::delete(url)).await?, 0)) };
         bucket
             .retrying(Op::Delete, folder, bucket.retry.delete, delete)

@@ -83,7 +83,7 @@ pub(super) async fn list(context: &CheckContext<'_>, key: &str) {
                     .list(&context.folder, Some(&format!("{}/-", context.folder)))
                     .await?
                     .iter()
-                    .any(|it| it.key == key)
+                    .any(|object| object.key == key)
                 {
                     true => Finding::ok("list", "a listing shows a new object at once"),
                     false => Finding::problem(

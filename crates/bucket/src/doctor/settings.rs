@@ -30,7 +30,7 @@ pub(super) async fn connection(context: &CheckContext<'_>) -> Option<()> {
     // A later check reports the missing permission.
     let error = listed
         .err()
-        .filter(|it| !it.is_denied() || is_unknown_identity(it));
+        .filter(|error| !error.is_denied() || is_unknown_identity(error));
     let address = bucket
         .rest
         .as_ref()
@@ -51,7 +51,7 @@ pub(super) async fn connection(context: &CheckContext<'_>) -> Option<()> {
         None => Finding::ok("connection", format!("{address} responds")),
     });
     if let Some(rest) = &bucket.rest
-        && error.is_none_or(|it| it.kind() == BucketErrorKind::ClockSkew)
+        && error.is_none_or(|error| error.kind() == BucketErrorKind::ClockSkew)
     {
         if let Some(region) = rest.found_region() {
             let fix = format!(
@@ -97,9 +97,10 @@ async fn clock(context: &CheckContext<'_>, rest: &Rest) -> Option<()> {
     let before_ms = clock.now_ms();
     let found = headers(context, rest, url).await;
     let after_ms = clock.now_ms();
-    let date = found
-        .and_then(|it| DateTime::parse_from_rfc2822(it.get(header::DATE)?.to_str().ok()?).ok());
-    let Some(theirs_ms) = date.map(|it| it.timestamp_millis()) else {
+    let date = found.and_then(|headers| {
+        DateTime::parse_from_rfc2822(headers.get(header::DATE)?.to_str().ok()?).ok()
+    });
+    let Some(theirs_ms) = date.map(|date| date.timestamp_millis()) else {
         return context.add(Finding::new(
             "clock",
             Status::Skipped,
@@ -185,7 +186,7 @@ async fn azure_account(context: &CheckContext<'_>, rest: &Rest) {
     if found
         .unwrap_or_default()
         .get("x-ms-is-hns-enabled")
-        .is_some_and(|it| it == "true")
+        .is_some_and(|value| value == "true")
     {
         let detail = "the account has a hierarchical namespace: deletions leave empty directories, and may take one request per object";
         context.add(Finding::warning(
@@ -207,7 +208,7 @@ pub(super) async fn object_protection(context: &CheckContext<'_>, key: &str) -> 
 /// Warns if a cluster replicates through this bucket, which keeps deleted objects.
 async fn report_kept_parcels(context: &CheckContext<'_>) {
     let parcels = context.bucket.listing(PARCELS_PREFIX).next_page().await;
-    if parcels.is_ok_and(|page| page.is_some_and(|it| !it.is_empty())) {
+    if parcels.is_ok_and(|page| page.is_some_and(|objects| !objects.is_empty())) {
         context.add(Finding::warning(
             "parcels",
             "topics replicate through this bucket, and their deleted parcels stay on the bill: a week of them adds about $26 a month per MB/s",

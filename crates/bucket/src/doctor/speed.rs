@@ -67,7 +67,7 @@ async fn timed<T>(
     join_all(requests)
         .await
         .into_iter()
-        .try_for_each(|it| it.map(drop))?;
+        .try_for_each(|result| result.map(drop))?;
     Ok(context.bucket.clock.since(began))
 }
 
@@ -82,7 +82,7 @@ pub(super) async fn throughput(context: &CheckContext<'_>) {
             let bytes = (mib as u64) << 20;
             let sent = timed(context, keys.iter().map(|key| bucket.put(key, vec![mebibyte.clone(); mib]))).await?;
             let received = timed(context, keys.iter().map(|key| bucket.stream_pieces(key, 0..bytes, 1 << 20, 1 << 20, &drop))).await?;
-            [up, down] = [sent, received].map(|it| bytes as f64 * CONNECTIONS as f64 / 1e6 / it.as_secs_f64());
+            [up, down] = [sent, received].map(|elapsed| bytes as f64 * CONNECTIONS as f64 / 1e6 / elapsed.as_secs_f64());
             if sent.max(received) >= LONG_ROUND || context.running().is_none() {
                 break;
             }

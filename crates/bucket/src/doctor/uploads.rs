@@ -94,7 +94,7 @@ pub(super) async fn unfinished(context: &CheckContext<'_>) {
             bucket.complete(key, upload, &[part]).await?;
         }
         Ok(match listed {
-            Ok(found) if found.iter().any(|it| it.key == *key) => Finding::ok(check, "a listing shows them"),
+            Ok(found) if found.iter().any(|listed| listed.key == *key) => Finding::ok(check, "a listing shows them"),
             Err(error) if error.is_denied() => warning(LIST_UPLOADS, error),
             _ => Finding::warning(check, "the store does not list them by prefix, so brokers cannot remove them after a crash", ABORT_RULE),
         })

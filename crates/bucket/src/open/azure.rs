@@ -60,7 +60,7 @@ pub(super) fn open(
     let scope = azure
         .encryption_scope
         .clone()
-        .map(|it| ("x-ms-encryption-scope", it));
+        .map(|scope| ("x-ms-encryption-scope", scope));
     let transport = with_upload_headers(transport, &rest, scope)?;
     Ok((builder.with_http_connector(transport).build()?, rest))
 }

@@ -96,11 +96,11 @@ impl CloudSigner {
     pub async fn aws_keys(&self) -> Result<AwsKeys, SigningError> {
         let keys = async {
             let (provider, region) = self.aws()?;
-            let it = provider.get_credential().await?;
+            let credential = provider.get_credential().await?;
             Ok(AwsKeys {
-                id: it.key_id.clone(),
-                secret: it.secret_key.clone(),
-                token: it.token.clone(),
+                id: credential.key_id.clone(),
+                secret: credential.secret_key.clone(),
+                token: credential.token.clone(),
                 region,
             })
         };

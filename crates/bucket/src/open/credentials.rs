@@ -166,7 +166,11 @@ fn lasting_cause(kind: BucketErrorKind, message: &str) -> Option<Misconfiguratio
         (_, None) if message.ends_with(NO_ROLE) => Some(Misconfiguration::NoCredentials),
         (_, Some(403 | 404)) if is_ec2 => Some(Misconfiguration::NoCredentials),
         (_, Some(401 | 403)) => Some(Misconfiguration::BadCredentials),
-        (_, Some(400) | None) if REJECTIONS.iter().any(|it| message.contains(it)) => {
+        (_, Some(400) | None)
+            if REJECTIONS
+                .iter()
+                .any(|rejection| message.contains(rejection)) =>
+        {
             Some(Misconfiguration::BadCredentials)
         }
         _ => Misconfiguration::from_message(message),

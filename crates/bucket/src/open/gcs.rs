@@ -34,7 +34,12 @@ pub(super) fn open(
         .with_retry(no_retries());
     let file = credentials_file(&builder, options);
     let plain = builder.clone();
-    let load = move || plain.clone().build().map(|it| Arc::clone(it.credentials()));
+    let load = move || {
+        plain
+            .clone()
+            .build()
+            .map(|store| Arc::clone(store.credentials()))
+    };
     let credentials = reloading(load()?, Vec::from_iter(file), &options.clock, move || {
         load().ok()
     });
@@ -52,7 +57,7 @@ pub(super) fn open(
         .gcs
         .kms_key
         .clone()
-        .map(|it| ("x-goog-encryption-kms-key-name", it));
+        .map(|key| ("x-goog-encryption-kms-key-name", key));
     let transport = with_upload_headers(transport, &rest, key)?;
     let builder = builder
         .with_credentials(credentials)

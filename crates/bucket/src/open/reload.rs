@@ -62,7 +62,8 @@ impl<T> Files<T> {
             && contents != *known
             && let Some(provider) = (self.load)()
         {
-            (*known, *self.provider.lock()) = (contents, provider);
+            *known = contents;
+            *self.provider.lock() = provider;
         }
     }
 }

@@ -80,7 +80,7 @@ pub(super) fn open(bucket: &str, options: &BucketOptions) -> Result<(AmazonS3, R
         is_requester_paying: env.flag("AWS_REQUEST_PAYER") == Some(true)
             || env
                 .get("AWS_REQUEST_PAYER")
-                .is_some_and(|it| it.eq_ignore_ascii_case("requester")),
+                .is_some_and(|payer| payer.eq_ignore_ascii_case("requester")),
     });
     let rest = Rest {
         client: client.clone(),
@@ -109,7 +109,7 @@ pub(super) fn region(bucket: &str, options: &BucketOptions) -> Result<String> {
         options,
         &profile::load(|name| options.environment.get(name)),
     )
-    .map(|it| it.1)
+    .map(|location| location.1)
 }
 
 /// Returns the addresses and the configured region.
@@ -142,7 +142,7 @@ fn read_authorities(path: &str) -> Result<Vec<Certificate>> {
     let text = std::fs::File::open(path).and_then(strandline_env::text::read_or_latin1);
     let found = Certificate::from_pem_bundle(text.map_err(failure)?.as_bytes())?;
     Some(found)
-        .filter(|it| !it.is_empty())
+        .filter(|certificates| !certificates.is_empty())
         .ok_or_else(|| failure("the file has no certificate in PEM format"))
 }
 

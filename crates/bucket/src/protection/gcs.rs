@@ -71,13 +71,13 @@ fn deletes_current(rule: &Value, prefix: &str) -> bool {
                 // These match only noncurrent versions, or objects with a custom time.
                 "daysSinceNoncurrentTime" | "noncurrentTimeBefore" => false,
                 "daysSinceCustomTime" | "customTimeBefore" => false,
-                "matchesPrefix" => texts.any(|it| overlaps(it, prefix)),
-                "matchesSuffix" => texts.any(|it| {
+                "matchesPrefix" => texts.any(|pattern| overlaps(pattern, prefix)),
+                "matchesSuffix" => texts.any(|suffix| {
                     // Only the files of tables have an extension. Most other keys end in an id.
                     [".parquet", ".avro", ".json"]
                         .iter()
-                        .any(|ours| ours.ends_with(it))
-                        || it.bytes().all(|byte| byte.is_ascii_hexdigit())
+                        .any(|ours| ours.ends_with(suffix))
+                        || suffix.bytes().all(|byte| byte.is_ascii_hexdigit())
                 }),
                 _ => true,
             }

@@ -26,7 +26,7 @@ pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, Buc
             .iter()
             .filter_map(|(has_failed, name)| has_failed.then_some(name)),
     );
-    let rules = lifecycle.iter().flat_map(|it| &it.rule);
+    let rules = lifecycle.iter().flat_map(|lifecycle| &lifecycle.rule);
     let harmful = rules.filter_map(|rule| rule.harm(&bucket.path_prefix("")));
     protection.harmful_rules = harmful.collect();
     if lock.is_some_and(|lock| !lock.rule.default_retention.mode.is_empty()) {
@@ -125,12 +125,15 @@ struct Expiration {
 impl Rule {
     /// Describes the rule if it deletes or archives current objects under `prefix`.
     fn harm(&self, prefix: &str) -> Option<String> {
-        let mut classes = self.transition.iter().map(|it| it.storage_class.as_str());
+        let mut classes = self
+            .transition
+            .iter()
+            .map(|transition| transition.storage_class.as_str());
         let verb = if self.expiration.days.is_some() || self.expiration.date.is_some() {
             "deletes"
         } else {
             classes
-                .any(|it| ARCHIVES.contains(&it))
+                .any(|class| ARCHIVES.contains(&class))
                 .then_some("archives")?
         };
         let applies = overlaps(&self.prefix, prefix) && self.filter.may_match(prefix);

@@ -32,10 +32,10 @@ pub(super) fn overlaps(rule_prefix: &str, prefix: &str) -> bool {
 pub(crate) fn may_be_ours(rest: &str) -> bool {
     let (first, is_whole) = rest
         .split_once('/')
-        .map_or((rest, false), |it| (it.0, true));
+        .map_or((rest, false), |parts| (parts.0, true));
     let is_hex = first
         .bytes()
-        .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+        .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     let matches = |name: &str| name == first || !is_whole && name.starts_with(first);
     is_hex && (first.len() == 4 || !is_whole && first.len() < 4)
         || matches("recovery")

@@ -71,7 +71,7 @@ async fn crc_replaces_the_hash_only_over_tls_and_if_objects_and_parts_are_verifi
                 .bodies
                 .lock()
                 .iter()
-                .any(|it| it.contains("<ChecksumCRC32C>")),
+                .any(|body| body.contains("<ChecksumCRC32C>")),
             is_selected
         );
         assert_eq!(bucket.activity().failed, 0);
@@ -107,7 +107,7 @@ async fn uploads_of_probes_are_aborted_unless_a_doctor_may_need_them() {
     });
     bucket.abort_probes(&uploads).await;
     assert_eq!(
-        uploads.map(|it| server.requests(&it.key).len()),
+        uploads.map(|upload| server.requests(&upload.key).len()),
         [1, 1, 0, 0]
     );
 }

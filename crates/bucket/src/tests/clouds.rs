@@ -147,7 +147,10 @@ async fn azure_copy_is_complete_when_it_returns() {
         ["pending", "failed", "pending", "success"].map(status),
     );
     bucket.copy_within("a", "b", 1).await.unwrap();
-    assert_eq!(["PUT", "HEAD"].map(|it| server.requests(it).len()), [2, 4]);
+    assert_eq!(
+        ["PUT", "HEAD"].map(|method| server.requests(method).len()),
+        [2, 4]
+    );
 }
 
 #[tokio::test]
@@ -186,7 +189,7 @@ async fn azure_copy_with_a_scope_is_synchronous_and_authorizes_its_source() {
         server.on("x-ms-encryption-scope: s", [reply(202, "")]);
         bucket.copy_within("from", "to", bytes).await.unwrap();
         let sent = &server.requests("")[0];
-        assert!(expected.iter().all(|it| sent.contains(it)), "{sent}");
+        assert!(expected.iter().all(|text| sent.contains(text)), "{sent}");
     }
     let (server, bucket) = store("az").await;
     server.on("x-ms-requires-sync", [reply(202, "")]);
@@ -213,7 +216,7 @@ async fn store_without_bulk_deletion_gets_single_requests() {
             bucket.delete_many(&["k".into()]).await.unwrap();
         }
         assert_eq!(
-            ["POST", "DELETE"].map(|it| server.requests(it).len()),
+            ["POST", "DELETE"].map(|method| server.requests(method).len()),
             [1, 2]
         );
     }
@@ -291,7 +294,8 @@ async fn unanswered_get_is_repeated_and_all_requests_name_the_program() {
         server.on("user-agent: strandline/", [Reply::Hang, object("v")]);
         assert_eq!(bucket.get("k").await.unwrap(), "v");
         assert_eq!(
-            ["repeated", "timeout"].map(|it| bucket.metrics().requests(crate::Op::Get, it)),
+            ["repeated", "timeout"]
+                .map(|outcome| bucket.metrics().requests(crate::Op::Get, outcome)),
             [1, 0]
         );
     };

@@ -33,7 +33,7 @@ async fn listing_resumes_at_the_failed_page_even_after_empty_ones() {
             true => bucket.list_children("").await.unwrap().objects,
             false => bucket.list("", None).await.unwrap(),
         };
-        assert!(listed.iter().map(|it| &it.key).eq(["1", "5", "6"]));
+        assert!(listed.iter().map(|object| &object.key).eq(["1", "5", "6"]));
         assert_eq!(server.requests("").len(), 12);
     }
 }
@@ -82,7 +82,7 @@ async fn lost_and_found_is_not_a_part_of_a_directory_bucket() {
             .await
             .unwrap()
             .iter()
-            .map(|it| &it.key)
+            .map(|object| &object.key)
             .eq(["ab12/x/y", "top"])
     );
     assert_eq!(bucket.list_children("").await.unwrap().prefixes, ["ab12"]);

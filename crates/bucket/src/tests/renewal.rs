@@ -23,7 +23,8 @@ fn open_with_clock(
             ("AZURE_STORAGE_ACCOUNT", "a"),
             (variable, value),
         ];
-        (options.clock, options.retry) = (clock, RetryPolicies::once());
+        options.clock = clock;
+        options.retry = RetryPolicies::once();
         options.environment = own.into_iter().collect();
         options.azure.endpoint = Some(server.endpoint.clone());
     });
@@ -146,7 +147,7 @@ async fn replaced_file_is_used_and_an_incomplete_one_is_not() {
         let ids: Vec<_> = server.requests("").iter().map(id).collect();
         assert!(
             ids.iter()
-                .map(|it| *it == ids[0])
+                .map(|id| *id == ids[0])
                 .eq([true, true, true, false]),
             "{ids:?}"
         );

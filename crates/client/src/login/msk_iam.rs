@@ -48,9 +48,13 @@ impl TokenLogin for Identity {
 
     fn message<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
         Box::pin(async {
-            let keys = self.signer.aws_keys().await.map_err(|it| it.to_string())?;
+            let keys = self
+                .signer
+                .aws_keys()
+                .await
+                .map_err(|error| error.to_string())?;
             serde_json::to_vec(&signed(&keys, host, self.clock.now_ms()))
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
         })
     }
 
@@ -62,7 +66,7 @@ impl TokenLogin for Identity {
 /// A broker's name ends with `.kafka.REGION.amazonaws.com`, or with `.kafka-serverless.REGION.…`.
 fn region_of(host: &str) -> Option<&str> {
     let (region, _) = host.rsplit_once(".amazonaws.com")?;
-    region.rsplit_once('.').map(|it| it.1)
+    region.rsplit_once('.').map(|parts| parts.1)
 }
 
 fn signed(keys: &AwsKeys, host: &str, now_ms: i64) -> BTreeMap<String, String> {
@@ -84,10 +88,14 @@ fn signed(keys: &AwsKeys, host: &str, now_ms: i64) -> BTreeMap<String, String> {
         ("X-Amz-Expires", "900"),
         ("X-Amz-SignedHeaders", "host"),
     ]);
-    query.extend(keys.token.as_deref().map(|it| ("X-Amz-Security-Token", it)));
+    query.extend(
+        keys.token
+            .as_deref()
+            .map(|token| ("X-Amz-Security-Token", token)),
+    );
     let pairs = query
         .iter()
-        .map(|(name, it)| format!("{name}={}", utf8_percent_encode(it, ESCAPED)));
+        .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ESCAPED)));
     let hash = |text: &str| hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
     let request = format!(
         "GET\n/\n{}\nhost:{host}\n\nhost\n{}",
@@ -116,7 +124,7 @@ fn signed(keys: &AwsKeys, host: &str, now_ms: i64) -> BTreeMap<String, String> {
     ]);
     query
         .into_iter()
-        .map(|(name, it)| (name.to_ascii_lowercase(), it.to_owned()))
+        .map(|(name, value)| (name.to_ascii_lowercase(), value.to_owned()))
         .collect()
 }
 

@@ -54,7 +54,7 @@ impl Bearer {
             .known
             .lock()
             .as_ref()
-            .filter(|it| self.clock.instant() < it.1)
+            .filter(|known| self.clock.instant() < known.1)
         {
             return Ok(token.expose().to_owned());
         }
@@ -62,8 +62,8 @@ impl Bearer {
             TokenSource::Fixed(token) => Ok(token.expose().to_owned()),
             TokenSource::File(path) => {
                 let bytes = tokio::fs::read(path).await;
-                let text = bytes.and_then(|it| strandline_env::text::read(&*it));
-                text.map_err(|it| format!("cannot read the token's file: {it}"))
+                let text = bytes.and_then(|bytes| strandline_env::text::read(&*bytes));
+                text.map_err(|error| format!("cannot read the token's file: {error}"))
             }
             TokenSource::Endpoint {
                 url,
@@ -98,7 +98,7 @@ impl TokenLogin for Bearer {
             let extensions = String::from_iter(
                 self.extensions
                     .iter()
-                    .map(|(name, it)| format!("{name}={it}\x01")),
+                    .map(|(name, value)| format!("{name}={value}\x01")),
             );
             let token = self.token().await?;
             Ok(format!("n,,\x01auth=Bearer {}\x01{extensions}\x01", token.trim()).into_bytes())
@@ -127,7 +127,7 @@ async fn ask(
     };
     let form = Serializer::new(String::new())
         .append_pair("grant_type", "client_credentials")
-        .extend_pairs(scope.map(|it| ("scope", it)))
+        .extend_pairs(scope.map(|scope| ("scope", scope)))
         .finish();
     let client = reqwest::Client::builder()
         .user_agent(USER_AGENT)

@@ -102,17 +102,17 @@ impl World {
             .ports
             .values()
             .chain(&self.foreign)
-            .any(|it| *it == port)
+            .any(|known| *known == port)
         {
             return Err(CallError::NotSent("refused".to_owned()));
         }
         let mut bytes = Vec::new();
         match api {
             Api::ApiVersions => {
-                let all = served_apis().iter().map(|it| {
+                let all = served_apis().iter().map(|served| {
                     ApiVersion::default()
-                        .with_api_key(it.key)
-                        .with_max_version(it.max)
+                        .with_api_key(served.key)
+                        .with_max_version(served.max)
                 });
                 ApiVersionsResponse::default()
                     .with_api_keys(all.collect())
@@ -178,7 +178,7 @@ fn connect(bootstrap: &[u16]) -> (Router<Fake>, Arc<Mutex<World>>) {
     };
     let bootstrap = bootstrap
         .iter()
-        .map(|it| address("", (*it).into()))
+        .map(|port| address("", (*port).into()))
         .collect();
     (
         Router::new(
@@ -270,7 +270,8 @@ async fn a_change_outlasts_a_broker_that_freezes_and_reports_the_lost_attempt() 
     let freeze = async {
         sleep(100 * SECOND).await;
         let mut world = world.lock();
-        (world.frozen, world.work) = (vec![1], Duration::ZERO);
+        world.frozen = vec![1];
+        world.work = Duration::ZERO;
     };
     let (result, ()) = tokio::join!(
         router.change(async || create(&router, To::Any).await),

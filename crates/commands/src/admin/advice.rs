@@ -31,7 +31,7 @@ pub(super) async fn print_table_cost(router: &Router, topic: &str, settings: &[(
         "strandline.tier.max.delay.ms",
     ];
     // The change has succeeded, even if an older broker or a missing permission prevents the estimate.
-    if settings.iter().any(|it| NAMES.contains(&&*it.0))
+    if settings.iter().any(|setting| NAMES.contains(&&*setting.0))
         && let Ok(Some(cost)) = ask(router, EstimateTable(topic.to_owned())).await
     {
         print_error(&format!("topic {topic}: {cost}"));

@@ -94,13 +94,14 @@ fn router(bootstrap: Vec<HostPort>, config: &ClientConfig) -> Result<Router, Adm
     let protocol = config.security_protocol;
     let tls = protocol.has_tls().then(|| ClientTls::load(&config.ssl));
     let login = protocol.has_sasl().then(|| {
-        Credential::of_client(config).map(|it| login_of(it, None, BucketOptions::default()))
+        Credential::of_client(config)
+            .map(|credential| login_of(credential, None, BucketOptions::default()))
     });
     let sockets = Sockets {
         client_id: "strandline-admin",
         tls: tls
             .transpose()
-            .map_err(|it| AdminError::usage(it.to_string()))?,
+            .map_err(|error| AdminError::usage(error.to_string()))?,
         login: login.transpose().map_err(AdminError::usage)?,
     };
     let settings = Settings {

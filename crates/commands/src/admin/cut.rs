@@ -57,14 +57,14 @@ fn list(kept: &[KeptCut]) -> String {
     if kept.is_empty() {
         return "no cut is kept".to_owned();
     }
-    let lines = kept.iter().map(|it| match it.taken_ms {
+    let lines = kept.iter().map(|cut| match cut.taken_ms {
         Some(ms) => format!(
             "cut {}: taken at {}, {}",
-            it.number,
+            cut.number,
             time(ms),
-            size(it.bytes)
+            size(cut.bytes)
         ),
-        None => format!("cut {}: damaged", it.number),
+        None => format!("cut {}: damaged", cut.number),
     });
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -132,12 +132,14 @@ pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
     let is_change = !matches!(options.action, Action::Status { .. } | Action::Verify(_));
     with_change(&options.connect, is_change, async |router| {
         let report = match &options.action {
-            Action::Plan(it) => ask(router, Command::Plan(it.request()?)).await?,
-            Action::Start(it) => ask(router, Command::Start(it.request()?)).await?,
+            Action::Plan(plan) => ask(router, Command::Plan(plan.request()?)).await?,
+            Action::Start(start) => ask(router, Command::Start(start.request()?)).await?,
             Action::Status { wait: false, .. } => ask(router, Command::Status).await?,
             Action::Status { timeout, .. } => wait(router, timeout.unwrap_or(u64::MAX)).await?,
-            Action::Promote(it) => promote(router, it).await?,
-            Action::Verify(it) => return verify::run(router, it, &options.connect).await,
+            Action::Promote(promotion) => promote(router, promotion).await?,
+            Action::Verify(verification) => {
+                return verify::run(router, verification, &options.connect).await;
+            }
             Action::Restart { topic, partition } => {
                 let topic = topic.clone();
                 let partitions = partition.clone();
@@ -253,16 +255,16 @@ async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, Ad
         let earlier = ends.replace(report.ends());
         let is_ready = report.problems.is_empty();
         if earlier != ends {
-            let old = |name| earlier.as_ref().and_then(|it| *it.get(name)?);
+            let old = |name| earlier.as_ref().and_then(|ends| *ends.get(name)?);
             let grown = report
                 .topics
                 .iter()
-                .filter(|it| old(&it.topic).is_some_and(|end| Some(end) < it.source_end));
+                .filter(|topic| old(&topic.topic).is_some_and(|end| Some(end) < topic.source_end));
             writing = grown
-                .map(|it| {
+                .map(|topic| {
                     format!(
                         "topic {}: producers still write to it at the source",
-                        it.topic
+                        topic.topic
                     )
                 })
                 .collect();
@@ -316,7 +318,7 @@ impl Polls {
             self.next_line = now + LINE_INTERVAL;
         }
         // Each question makes a broker read the whole source.
-        let is_far = report.seconds_left.is_some_and(|it| it > 60);
+        let is_far = report.seconds_left.is_some_and(|seconds| seconds > 60);
         self.clock
             .sleep(if is_far { LINE_INTERVAL } else { POLL_INTERVAL })
             .await;
@@ -327,6 +329,6 @@ impl Polls {
 fn rate(text: &str) -> Result<u64, String> {
     u64::try_from(rate_bytes(text)?)
         .ok()
-        .filter(|it| *it == 0 || *it >= MIN_RATE)
+        .filter(|rate| *rate == 0 || *rate >= MIN_RATE)
         .ok_or_else(|| "must be 0, or at least 1kB".to_owned())
 }

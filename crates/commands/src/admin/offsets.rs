@@ -10,14 +10,14 @@ use crate::exit::print_error;
 pub(super) async fn partitions(router: &Router, topic: &str, chosen: &[i32]) -> Result<Vec<i32>> {
     let leaders = router.retry(async || router.leaders(topic).await).await?;
     let all = 0..leaders.len() as i32;
-    if let Some(index) = chosen.iter().find(|it| !all.contains(it)) {
+    if let Some(index) = chosen.iter().find(|index| !all.contains(index)) {
         return Err(Error::Refused(format!(
             "topic {topic} has no partition {index}: its last one is {}",
             all.end - 1
         )));
     }
     Ok(all
-        .filter(|it| chosen.is_empty() || chosen.contains(it))
+        .filter(|index| chosen.is_empty() || chosen.contains(index))
         .collect())
 }
 
@@ -28,8 +28,8 @@ pub(super) async fn resolve(lookup: &Lookup<'_, Router>, position: Position) -> 
         let indexes = Vec::from_iter(
             found
                 .iter()
-                .filter(|it| applies(it.0, *it.1))
-                .map(|it| it.0),
+                .filter(|entry| applies(entry.0, *entry.1))
+                .map(|entry| entry.0),
         );
         if !indexes.is_empty() {
             print_error(&format!(
@@ -69,6 +69,6 @@ pub(super) async fn has_offline(router: &Router, topic: &str) -> Result<bool> {
     let topics = router.metadata(Some(&[topic])).await?.topics;
     Ok(topics
         .iter()
-        .flat_map(|it| &it.partitions)
-        .any(|it| it.leader_id.0 < 0))
+        .flat_map(|topic| &topic.partitions)
+        .any(|partition| partition.leader_id.0 < 0))
 }

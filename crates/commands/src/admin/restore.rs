@@ -34,8 +34,8 @@ struct RestoreStatus {
 impl RestoreStatus {
     fn of(mut partitions: Vec<Waiting>) -> Self {
         // The many partitions of the internal topics must not hide the others.
-        partitions.sort_by_key(|it| it.partition.starts_with("__"));
-        let reasons = grouped(&partitions, |it| Some(it.reason.clone()));
+        partitions.sort_by_key(|waiting| waiting.partition.starts_with("__"));
+        let reasons = grouped(&partitions, |waiting| Some(waiting.reason.clone()));
         Self {
             partitions,
             rewound: Vec::new(),
@@ -45,12 +45,14 @@ impl RestoreStatus {
 
     /// Returns a line for each recovery point.
     fn losses(&self) -> String {
-        let lines = grouped(&self.partitions, |it| match it.recovery_point_ms? {
-            0 => Some("no cut has its records, so only tiered ones return".to_owned()),
-            ms => Some(format!(
-                "the bucket lacks what was written after {}",
-                time(ms)
-            )),
+        let lines = grouped(&self.partitions, |waiting| {
+            match waiting.recovery_point_ms? {
+                0 => Some("no cut has its records, so only tiered ones return".to_owned()),
+                ms => Some(format!(
+                    "the bucket lacks what was written after {}",
+                    time(ms)
+                )),
+            }
         });
         lines.iter().flat_map(|line| ["\n  ", line]).collect()
     }
@@ -61,13 +63,15 @@ fn grouped(partitions: &[Waiting], text_of: impl Fn(&Waiting) -> Option<String>)
     rewinds::grouped(
         partitions
             .iter()
-            .filter_map(|it| Some((it.partition.clone(), text_of(it)?))),
+            .filter_map(|waiting| Some((waiting.partition.clone(), text_of(waiting)?))),
     )
 }
 
 impl Status for RestoreStatus {
     fn is_working(&self) -> bool {
-        self.partitions.iter().any(|it| !it.is_blocked)
+        self.partitions
+            .iter()
+            .any(|partition| !partition.is_blocked)
     }
 
     fn waiting(&self) -> &[String] {
@@ -86,7 +90,7 @@ impl Status for RestoreStatus {
             return "no partition waits for a restore".to_owned();
         }
         let mut text = format!("{}:\n  {}", self.progress(), self.reasons.join("\n  "));
-        if self.partitions.iter().any(|it| it.is_blocked) {
+        if self.partitions.iter().any(|partition| partition.is_blocked) {
             text.push_str("\nRestore the objects, or add --accept-loss to continue without them.");
         }
         text
@@ -161,8 +165,8 @@ async fn before(router: &Router, options: &RestoreOptions) -> Result<RestoreStat
     let mut waiting = ask(router, ListWaiting).await?;
     if !options.gone.is_empty() {
         let abandoned = ask(router, abandon(options, true)).await?;
-        let names: HashSet<_> = abandoned.iter().map(|it| &it.partition).collect();
-        waiting.retain(|it| !names.contains(&it.partition));
+        let names: HashSet<_> = abandoned.iter().map(|waiting| &waiting.partition).collect();
+        waiting.retain(|waiting| !names.contains(&waiting.partition));
         waiting.extend(abandoned);
     }
     Ok(RestoreStatus::of(waiting))

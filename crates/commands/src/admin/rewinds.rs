@@ -19,9 +19,13 @@ pub(super) async fn after(router: &Router, stamp: i64) -> Result<Rewinds> {
         other => other?,
     };
     // The many partitions of the internal topics must not hide the others.
-    rewinds
-        .partitions
-        .sort_by_key(|it| (it.topic.starts_with("__"), it.topic.clone(), it.partition));
+    rewinds.partitions.sort_by_key(|rewound| {
+        (
+            rewound.topic.starts_with("__"),
+            rewound.topic.clone(),
+            rewound.partition,
+        )
+    });
     Ok(rewinds)
 }
 
@@ -43,9 +47,11 @@ pub(super) fn grouped(texts: impl Iterator<Item = (String, String)>) -> Vec<Stri
 }
 
 fn lines(all: &[Rewound], texts: impl Fn(&Rewound) -> Vec<String>) -> String {
-    let named = all.iter().flat_map(|it| {
-        let name = format!("{}-{}", it.topic, it.partition);
-        texts(it).into_iter().map(move |text| (name.clone(), text))
+    let named = all.iter().flat_map(|rewound| {
+        let name = format!("{}-{}", rewound.topic, rewound.partition);
+        texts(rewound)
+            .into_iter()
+            .map(move |text| (name.clone(), text))
     });
     grouped(named)
         .iter()

@@ -25,7 +25,7 @@ pub(super) async fn watch<S: Status>(
     query: impl AsyncFn() -> Result<S, Error>,
     wait: Option<&WaitOptions>,
 ) -> Result<S, AdminError> {
-    if let Some(seconds) = wait.and_then(|it| it.timeout) {
+    if let Some(seconds) = wait.and_then(|wait| wait.timeout) {
         note_duration("--timeout", Duration::from_secs(seconds.into()));
     }
     let clock = Clock::system();
@@ -37,7 +37,9 @@ pub(super) async fn watch<S: Status>(
         let Some(wait) = wait.filter(|_| status.is_working()) else {
             return Ok(status);
         };
-        let timeout = wait.timeout.map(|it| Duration::from_secs(it.into()));
+        let timeout = wait
+            .timeout
+            .map(|seconds| Duration::from_secs(seconds.into()));
         if timeout.is_some_and(|timeout| clock.since(started) >= timeout) {
             show("the timeout has passed; the cluster continues");
             return Ok(status);

@@ -20,7 +20,10 @@ pub(super) trait Status {
     fn progress(&self) -> String;
 
     fn line(&self) -> String {
-        let reasons = self.waiting().iter().map(|it| format!("; waiting: {it}"));
+        let reasons = self
+            .waiting()
+            .iter()
+            .map(|reason| format!("; waiting: {reason}"));
         self.progress() + &reasons.collect::<String>()
     }
 }
@@ -41,14 +44,17 @@ impl DrainStatus {
     pub(super) fn of(id: BrokerId, plan: &Plan) -> Self {
         let broker = plan.brokers.iter().find(|broker| broker.id == id);
         let replicas = broker.map_or(0, |broker| broker.before.replicas);
-        let running = plan.running.iter().filter(|it| it.from.contains(&id));
-        let copied: u64 = running.clone().map(|it| it.copied_bytes).sum();
-        let skipped = plan.skipped.iter().filter(|it| it.broker == id);
+        let running = plan
+            .running
+            .iter()
+            .filter(|running| running.from.contains(&id));
+        let copied: u64 = running.clone().map(|running| running.copied_bytes).sum();
+        let skipped = plan.skipped.iter().filter(|skipped| skipped.broker == id);
         // Any stuck move can delay the drain, because the number of moves is limited.
         let waiting = skipped.map(text::skipped).chain(text::stuck(plan));
         let is_queued = running.clone().next().is_none()
             && !plan.running.is_empty()
-            && plan.moves.iter().any(|it| it.from.contains(&id));
+            && plan.moves.iter().any(|planned| planned.from.contains(&id));
         let waiting = waiting.chain(is_queued.then(|| text::queued(plan)));
         Self {
             broker: id,

@@ -23,30 +23,30 @@ pub(super) fn plan(report: &Report) -> String {
     ];
     let mut parts = vec![table(head, plan.brokers.iter().map(broker))];
     parts.extend(traffic(plan));
-    let running = plan.running.iter().map(|it| {
-        let name = format!("{}-{}", it.topic, it.partition);
-        let left = format!("{} left to copy", size(it.remaining_bytes));
+    let running = plan.running.iter().map(|running| {
+        let name = format!("{}-{}", running.topic, running.partition);
+        let left = format!("{} left to copy", size(running.remaining_bytes));
         [
             name,
-            ids(&it.from),
-            ids(&it.to),
+            ids(&running.from),
+            ids(&running.to),
             "in progress".to_owned(),
             left,
         ]
     });
-    let moves = plan.moves.iter().map(|it| {
-        let name = format!("{}-{}", it.topic, it.partition);
+    let moves = plan.moves.iter().map(|planned| {
+        let name = format!("{}-{}", planned.topic, planned.partition);
         [
             name,
-            ids(&it.from),
-            ids(&it.to),
-            if it.is_for_traffic {
+            ids(&planned.from),
+            ids(&planned.to),
+            if planned.is_for_traffic {
                 "traffic"
             } else {
-                goal(it.goal)
+                goal(planned.goal)
             }
             .to_owned(),
-            cost(&it.cost),
+            cost(&planned.cost),
         ]
     });
     if !plan.running.is_empty() || !plan.moves.is_empty() {
@@ -55,14 +55,18 @@ pub(super) fn plan(report: &Report) -> String {
             running.chain(moves),
         ));
     }
-    let pause = plan.pause.map(|it| format!("balancing pauses: {it}"));
-    let stuck = stuck(plan).into_iter().map(|it| format!("waiting: {it}"));
-    let skipped = plan.skipped.iter().map(|it| {
-        let broker = it.broker;
-        let goal = goal(it.goal);
+    let pause = plan
+        .pause
+        .map(|reason| format!("balancing pauses: {reason}"));
+    let stuck = stuck(plan)
+        .into_iter()
+        .map(|reason| format!("waiting: {reason}"));
+    let skipped = plan.skipped.iter().map(|unmoved| {
+        let broker = unmoved.broker;
+        let goal = goal(unmoved.goal);
         format!(
             "not moved from broker {broker} (goal: {goal}): {}",
-            skipped(it)
+            skipped(unmoved)
         )
     });
     let mut lines: Vec<_> = pause.into_iter().chain(stuck).chain(skipped).collect();
@@ -78,8 +82,8 @@ pub(super) fn plan(report: &Report) -> String {
 
 /// Sums up the running and the planned moves.
 pub(super) fn totals(plan: &Plan) -> String {
-    let running = plan.running.iter().map(|it| it.remaining_bytes);
-    let bytes = running.chain(plan.moves.iter().map(|it| it.cost.copy_bytes));
+    let running = plan.running.iter().map(|running| running.remaining_bytes);
+    let bytes = running.chain(plan.moves.iter().map(|planned| planned.cost.copy_bytes));
     format!(
         "{}{} planned, {} in progress, {} to copy",
         if plan.is_truncated { "at least " } else { "" },
@@ -89,16 +93,20 @@ pub(super) fn totals(plan: &Plan) -> String {
     )
 }
 
-pub(super) fn skipped(it: &Skipped) -> String {
-    format!("{} ({})", it.obstacle, examples(&it.example, it.partitions))
+pub(super) fn skipped(skipped: &Skipped) -> String {
+    format!(
+        "{} ({})",
+        skipped.obstacle,
+        examples(&skipped.example, skipped.partitions)
+    )
 }
 
 /// Returns one line for each obstacle of the running moves.
 pub(super) fn stuck(plan: &Plan) -> Vec<String> {
     let mut groups = BTreeMap::new();
-    for it in &plan.running {
-        if let Some(obstacle) = it.obstacle {
-            groups.entry(obstacle).or_insert((it, 0)).1 += 1;
+    for running in &plan.running {
+        if let Some(obstacle) = running.obstacle {
+            groups.entry(obstacle).or_insert((running, 0)).1 += 1;
         }
     }
     let lines = groups.into_iter().map(|(obstacle, (first, moves))| {
@@ -121,8 +129,8 @@ fn examples(first: &str, partitions: u64) -> String {
     }
 }
 
-fn broker(it: &BrokerSummary) -> [String; 7] {
-    let state = match (it.placement, it.is_alive) {
+fn broker(broker: &BrokerSummary) -> [String; 7] {
+    let state = match (broker.placement, broker.is_alive) {
         (Placement::Open, true) => "up",
         (Placement::Open, false) => "down",
         (Placement::Cordoned, true) => "cordoned",
@@ -131,16 +139,16 @@ fn broker(it: &BrokerSummary) -> [String; 7] {
         (Placement::Draining, false) => "draining, down",
         (Placement::Unregistered, _) => "unregistered",
     };
-    let before = it.before;
-    let after = it.after;
+    let before = broker.before;
+    let after = broker.after;
     [
-        it.id.to_string(),
-        it.rack.clone().unwrap_or_else(|| "-".to_owned()),
+        broker.id.to_string(),
+        broker.rack.clone().unwrap_or_else(|| "-".to_owned()),
         state.to_owned(),
         change(before.replicas.to_string(), after.replicas.to_string()),
         change(before.leaders.to_string(), after.leaders.to_string()),
         change(size(before.local_bytes), size(after.local_bytes)),
-        it.room_bytes.map_or_else(|| "-".to_owned(), size),
+        broker.room_bytes.map_or_else(|| "-".to_owned(), size),
     ]
 }
 
@@ -154,11 +162,11 @@ fn change(before: String, after: String) -> String {
 /// Returns the table of the brokers' traffic, if there is enough of it to weigh.
 fn traffic(plan: &Plan) -> Option<String> {
     let rate = |before, after| change(format!("{}/s", size(before)), format!("{}/s", size(after)));
-    let rows = plan.brokers.iter().map(|it| {
-        let before = it.before;
-        let after = it.after;
+    let rows = plan.brokers.iter().map(|broker| {
+        let before = broker.before;
+        let after = broker.after;
         [
-            it.id.to_string(),
+            broker.id.to_string(),
             rate(before.led_bytes_per_second, after.led_bytes_per_second),
             rate(
                 before.stored_bytes_per_second,
@@ -169,7 +177,7 @@ fn traffic(plan: &Plan) -> Option<String> {
     let has_traffic = plan
         .brokers
         .iter()
-        .any(|it| it.before.led_bytes_per_second >= MIN_TRAFFIC);
+        .any(|broker| broker.before.led_bytes_per_second >= MIN_TRAFFIC);
     has_traffic.then(|| table(["broker", "led traffic", "stored traffic"], rows))
 }
 
@@ -190,9 +198,9 @@ fn cost(cost: &Cost) -> String {
             0 => "copies nothing".to_owned(),
             bytes => format!("copies {}", size(bytes)),
         }),
-        positive(Some(cost.cross_rack_bytes)).map(|it| format!("{} across racks", size(it))),
-        positive(cost.seconds).map(|it| format!("{it} s at the throttle")),
-        positive(cost.tiered_bytes).map(|it| format!("{} stay in the bucket", size(it))),
+        positive(Some(cost.cross_rack_bytes)).map(|bytes| format!("{} across racks", size(bytes))),
+        positive(cost.seconds).map(|seconds| format!("{seconds} s at the throttle")),
+        positive(cost.tiered_bytes).map(|bytes| format!("{} stay in the bucket", size(bytes))),
         cost.changes_leader.then(|| "new leader".to_owned()),
     ];
     Vec::from_iter(parts.into_iter().flatten()).join(", ")

@@ -29,11 +29,10 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
     with_change(&options.connect, is_change, async |router| {
         let mut entries = requests::ask(router, ListUndo(options.topic.clone())).await?;
         let named = entries.clone();
-        entries.retain(|it| {
-            options
-                .id
-                .as_ref()
-                .is_none_or(|id| [it.topic_id.to_string(), it.topic_id.0.to_string()].contains(id))
+        entries.retain(|entry| {
+            options.id.as_ref().is_none_or(|id| {
+                [entry.topic_id.to_string(), entry.topic_id.0.to_string()].contains(id)
+            })
         });
         if entries.is_empty() && !named.is_empty() {
             return Err(AdminError::Refused(format!(
@@ -49,7 +48,7 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
             };
             return output(&options.connect, &entries, text, false);
         }
-        entries.retain(|it| !it.is_purging);
+        entries.retain(|entry| !entry.is_purging);
         match entries.as_slice() {
             [] => Err(AdminError::Refused(nothing(options))),
             [entry] => {
@@ -176,7 +175,7 @@ async fn restored_topic(router: &Router, changed: &mut Changed, name: &str, stam
     let began = clock.instant();
     let partitions = offsets::partitions(router, name, &[])
         .await
-        .map(|it| it.len());
+        .map(|indexes| indexes.len());
     let partitions = entry
         .offsets
         .as_ref()
@@ -188,17 +187,17 @@ async fn restored_topic(router: &Router, changed: &mut Changed, name: &str, stam
         // The topic is restored. Without a response, the text below says where to find its losses.
         if let Ok(rewinds) = rewinds::after(router, stamp).await {
             changed.rewound = rewinds.partitions;
-            changed.rewound.retain(|it| it.topic == name);
+            changed.rewound.retain(|rewound| rewound.topic == name);
         }
     }
-    for it in &changed.rewound {
+    for rewound in &changed.rewound {
         let range = entry
             .offsets
             .as_mut()
-            .and_then(|all| all.get_mut(usize::try_from(it.partition).ok()?));
+            .and_then(|all| all.get_mut(usize::try_from(rewound.partition).ok()?));
         // A log without records continues after the lost offsets.
-        if let Some(range) = range.filter(|_| it.report.recovery_point_ms > 0) {
-            range.end = it.end_offset;
+        if let Some(range) = range.filter(|_| rewound.report.recovery_point_ms > 0) {
+            range.end = rewound.end_offset;
         }
     }
     let mut text = format!("topic {name} is restored with {}.", offsets(entry));
@@ -240,21 +239,21 @@ async fn displaced(router: &Router, name: &str, changed: &Changed) -> String {
         .unwrap_or_default();
     let newest = entries
         .iter()
-        .rfind(|it| it.cause == Cause::Deletion && it.since_ms >= changed.entry.since_ms);
-    let Some(it) = newest.filter(|it| !it.is_purging) else {
+        .rfind(|entry| entry.cause == Cause::Deletion && entry.since_ms >= changed.entry.since_ms);
+    let Some(entry) = newest.filter(|entry| !entry.is_purging) else {
         return String::new();
     };
     let records = changed.displaced.map_or_else(
         || "an unknown number of records".to_owned(),
-        |it| format!("at least {}", count(it, "record")),
+        |records| format!("at least {}", count(records, "record")),
     );
-    let lost = it.unexported.as_ref().map_or_else(String::new, |why| {
+    let lost = entry.unexported.as_ref().map_or_else(String::new, |why| {
         format!(" Only its tiered records can return, because {why}.")
     });
     format!(
         "\nRestart the consumers that assign their own partitions: their positions are in the topic that had the name.\nThat topic is deleted, with {records}.{lost} To keep them, run this before {}:\n  strandline undelete {name} --id={} --restore --as {name}-displaced",
-        time(it.until_ms),
-        it.topic_id
+        time(entry.until_ms),
+        entry.topic_id
     )
 }
 
@@ -266,34 +265,34 @@ fn has_no_records(entry: &Undoable) -> bool {
 }
 
 fn list(entries: &[Undoable]) -> String {
-    let lines = entries.iter().map(|it| {
-        let cause = match it.cause {
+    let lines = entries.iter().map(|entry| {
+        let cause = match entry.cause {
             Cause::Deletion => "deleted",
-            Cause::LoweredRetention if it.starts_compaction => "compaction turned on",
+            Cause::LoweredRetention if entry.starts_compaction => "compaction turned on",
             Cause::LoweredRetention => "retention lowered",
             Cause::LoweredRetentionOfCompacted => {
                 "retention lowered (returns as a second topic, with --as)"
             }
         };
-        let state = match it.is_purging {
+        let state = match entry.is_purging {
             true => "being purged".to_owned(),
-            false if it.is_compacted && has_no_records(it) => format!(
+            false if entry.is_compacted && has_no_records(entry) => format!(
                 "can be undone until {}, but compaction has already run",
-                time(it.until_ms)
+                time(entry.until_ms)
             ),
-            false if it.cause == Cause::LoweredRetention && has_no_records(it) => {
+            false if entry.cause == Cause::LoweredRetention && has_no_records(entry) => {
                 format!(
                     "can be undone until {}, no records are removed yet",
-                    time(it.until_ms)
+                    time(entry.until_ms)
                 )
             }
-            false => format!("kept until {}, {}", time(it.until_ms), offsets(it)),
+            false => format!("kept until {}, {}", time(entry.until_ms), offsets(entry)),
         };
         format!(
             "{} (id {}): {cause} at {}, {state}",
-            it.topic,
-            it.topic_id,
-            time(it.since_ms)
+            entry.topic,
+            entry.topic_id,
+            time(entry.since_ms)
         )
     });
     lines.collect::<Vec<_>>().join("\n")
@@ -303,9 +302,12 @@ fn offsets(entry: &Undoable) -> String {
     let Some(ranges) = &entry.offsets else {
         return "offsets that the bucket did not report in time".to_owned();
     };
-    let filled = ranges.iter().enumerate().filter(|it| !it.1.is_empty());
+    let filled = ranges
+        .iter()
+        .enumerate()
+        .filter(|entry| !entry.1.is_empty());
     let mut parts: Vec<_> = filled
-        .map(|(index, it)| format!("{} to {} of partition {index}", it.start, it.end - 1))
+        .map(|(index, range)| format!("{} to {} of partition {index}", range.start, range.end - 1))
         .collect();
     let more = parts.len().saturating_sub(MAX_PARTITIONS);
     parts.truncate(MAX_PARTITIONS);

@@ -32,5 +32,5 @@ pub(super) fn note_units(settings: &[(String, String)]) {
     let readings = settings
         .iter()
         .filter_map(|(name, value)| setting::reading(name, value));
-    readings.for_each(|it| note(&it));
+    readings.for_each(|reading| note(&reading));
 }

@@ -28,11 +28,11 @@ async fn sees_all(router: &Router) -> Result<bool> {
         .topics;
     let seen: HashSet<_> = topics
         .iter()
-        .filter_map(|it| Some(it.name.as_ref()?.as_str()))
+        .filter_map(|topic| Some(topic.name.as_ref()?.as_str()))
         .collect();
     let mut names = all
         .config_resources
         .iter()
-        .map(|it| it.resource_name.as_str());
-    Ok(all.error_code == 0 && names.all(|it| is_internal_topic(it) || seen.contains(it)))
+        .map(|resource| resource.resource_name.as_str());
+    Ok(all.error_code == 0 && names.all(|name| is_internal_topic(name) || seen.contains(name)))
 }

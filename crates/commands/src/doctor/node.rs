@@ -29,7 +29,7 @@ pub(super) fn check(loaded: &Result<Loaded, Vec<String>>) -> Vec<Finding> {
     };
     let mut found: Vec<_> = warnings
         .iter()
-        .map(|it| Finding::warning("settings", it.to_string(), CORRECT))
+        .map(|text| Finding::warning("settings", text.to_string(), CORRECT))
         .collect();
     found.extend(store(config));
     found.extend(prices(config));
@@ -115,7 +115,7 @@ fn directories(config: &BrokerConfig) -> Finding {
 fn obstacle(dir: &Path) -> Option<String> {
     let existing = dir
         .ancestors()
-        .find(|it| matches!(it.try_exists(), Ok(true)))?;
+        .find(|ancestor| matches!(ancestor.try_exists(), Ok(true)))?;
     let error = access(existing.join("."), Access::WRITE_OK | Access::EXEC_OK).err()?;
     Some(format!(
         "cannot write to {}: {}: {error}",

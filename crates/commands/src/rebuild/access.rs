@@ -32,9 +32,9 @@ pub(super) fn with_newest(
     let is_access = |record: &Record| match record {
         Record::AccessControlEntry(_) | Record::UserScramCredential(_) => true,
         Record::CopiedAcls(_) => kept.features().level(METADATA_VERSION) >= REWIND_LEVEL,
-        Record::Config(it) => {
-            it.resource.kind == ConfigResourceType::Broker
-                && it
+        Record::Config(setting) => {
+            setting.resource.kind == ConfigResourceType::Broker
+                && setting
                     .name
                     .split('.')
                     .any(|word| word == "ssl" || word == "sasl")
@@ -42,7 +42,7 @@ pub(super) fn with_newest(
         _ => false,
     };
     let mut records = kept.records();
-    records.retain(|it| !is_access(it));
+    records.retain(|record| !is_access(record));
     records.extend(newest.records().into_iter().filter(is_access));
     for topic in kept.topics().iter() {
         if newest.topics().by_name(topic.name()).is_none() {
@@ -64,14 +64,15 @@ fn protection(kept: &Image, newest: &Image, topic: &str, is_open: bool) -> BTree
         operation: None,
         permission: None,
     };
-    let current = Vec::from_iter(filter.select(newest.acls()).map(|it| it.entry));
-    let needed = filter.select(kept.acls()).filter(|it| {
+    let current = Vec::from_iter(filter.select(newest.acls()).map(|acl| acl.entry));
+    let needed = filter.select(kept.acls()).filter(|acl| {
         is_open && current.is_empty()
-            || it.entry.permission == Permission::Deny && !current.contains(&it.entry)
+            || acl.entry.permission == Permission::Deny && !current.contains(&acl.entry)
     });
-    let narrowed = needed.map(|mut it| {
-        (it.pattern.pattern_type, it.pattern.name) = (PatternType::Literal, topic.to_owned());
-        it
+    let narrowed = needed.map(|mut acl| {
+        acl.pattern.pattern_type = PatternType::Literal;
+        acl.pattern.name = topic.to_owned();
+        acl
     });
     narrowed.collect()
 }

@@ -123,7 +123,7 @@ fn check_node(config: &BrokerConfig) -> Result<(), RebuildError> {
     let is_voter = config
         .voters
         .iter()
-        .any(|it| it.node_id.0 == config.settings.node_id);
+        .any(|voter| voter.node_id.0 == config.settings.node_id);
     let why = if !config.settings.is_broker() || config.is_in_cluster() && !is_voter {
         "the node gets both the records and the metadata, so it must be a broker and one of controller.quorum.voters"
     } else if !config.settings.remote_log_storage_system_enable {
@@ -192,10 +192,14 @@ impl Rebuild<'_> {
         .await?;
         if !damaged.is_empty() {
             lost.extend(damaged);
-            plan.partitions.iter_mut().for_each(|it| it.lay_out(&lost));
+            plan.partitions
+                .iter_mut()
+                .for_each(|partition| partition.lay_out(&lost));
             print(&summary::partitions(
                 &source,
-                plan.partitions.iter().filter(|it| it.layout.is_damaged),
+                plan.partitions
+                    .iter()
+                    .filter(|partition| partition.layout.is_damaged),
             ));
             self.check_damage(&source, &plan)?;
         }
@@ -227,7 +231,7 @@ impl Rebuild<'_> {
         let epochs = discovered
             .runs
             .iter()
-            .filter_map(|it| Some(it.run?.broker_epoch));
+            .filter_map(|found| Some(found.run?.broker_epoch));
         let changes = Changes {
             cluster_id,
             bucket: BucketRecord {
@@ -242,14 +246,19 @@ impl Rebuild<'_> {
             epochs: plan
                 .partitions
                 .iter()
-                .map(|it| ((it.topic_id, it.id.partition), it.epoch))
+                .map(|partition| {
+                    (
+                        (partition.topic_id, partition.id.partition),
+                        partition.epoch,
+                    )
+                })
                 .collect(),
         };
         let text = self.write_node(source, plan, &changes, target).await?;
         if tier
             .find_identity()
             .await?
-            .is_none_or(|it| it.id != bucket_id)
+            .is_none_or(|identity| identity.id != bucket_id)
         {
             return Err(RebuildError::Refused("another rebuild of this cluster has started in the meantime, and replaces this one".to_owned()));
         }
@@ -340,10 +349,17 @@ impl Rebuild<'_> {
                 .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
         );
         let kept = KeptCuts(catalogue).numbers().await?;
-        if self.options.cut.is_some_and(|it| kept.contains(&it)) {
+        if self
+            .options
+            .cut
+            .is_some_and(|number| kept.contains(&number))
+        {
             plan.start_from_kept_cut(self.options.as_copy, &lost);
         }
-        for number in kept.into_iter().filter(|it| *it != source.cut.number) {
+        for number in kept
+            .into_iter()
+            .filter(|number| *number != source.cut.number)
+        {
             plan.notes.push(format!("cut {number} is kept because it has records that later cuts lack: --cut {number} starts from it"));
         }
         let without_producers = steps::check_producers(catalogue, &plan).await?;
@@ -357,7 +373,10 @@ impl Rebuild<'_> {
     fn check_damage(&self, source: &Source, plan: &Plan) -> Result<(), RebuildError> {
         let is_damaged = !source.damage.is_empty()
             || plan.is_damaged
-            || plan.partitions.iter().any(|it| it.layout.is_damaged);
+            || plan
+                .partitions
+                .iter()
+                .any(|partition| partition.layout.is_damaged);
         if is_damaged && !self.options.accept_loss {
             return Err(RebuildError::Refused(
                 "objects are damaged, missing or left out, as listed above: the bucket was not changed. Restore them, or add --accept-loss to continue \
@@ -399,13 +418,16 @@ impl Rebuild<'_> {
                 path.display()
             )));
         }
-        let incomplete = plan.partitions.iter().filter(|it| it.is_incomplete());
-        let incomplete = incomplete.map(|it| {
+        let incomplete = plan
+            .partitions
+            .iter()
+            .filter(|partition| partition.is_incomplete());
+        let incomplete = incomplete.map(|partition| {
             let point = Point {
-                ms: it.recovery_point_ms(source.cut.taken_ms),
-                is_cut: it.is_from_earlier_cut(),
+                ms: partition.recovery_point_ms(source.cut.taken_ms),
+                is_cut: partition.is_from_earlier_cut(),
             };
-            (it.id.clone(), point)
+            (partition.id.clone(), point)
         });
         let writer = Arc::new(LogWriter {
             dirs,

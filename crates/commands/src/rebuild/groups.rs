@@ -34,7 +34,7 @@ impl Groups {
         let header = batch.header();
         if header.attributes.is_control() {
             let pending = self.pending.remove(&header.producer_id).unwrap_or_default();
-            if EndTransactionMarker::of_batch(batch)?.is_some_and(|it| it.committed) {
+            if EndTransactionMarker::of_batch(batch)?.is_some_and(|marker| marker.committed) {
                 pending
                     .into_iter()
                     .for_each(|(key, entry)| self.commit(key, entry));
@@ -56,7 +56,7 @@ impl Groups {
             // The coordinator skips an unreadable record too.
             let Ok(value) = record
                 .value
-                .map(|it| CommittedOffset::decode(&it))
+                .map(|bytes| CommittedOffset::decode(&bytes))
                 .transpose()
             else {
                 continue;
@@ -77,7 +77,7 @@ impl Groups {
 
     fn replay_members(&mut self, key: Bytes, value: Option<Bytes>) {
         if let Ok(RecordKey::Group { .. }) = RecordKey::decode(&key) {
-            match value.map(|it| GroupMetadata::decode(&it)) {
+            match value.map(|bytes| GroupMetadata::decode(&bytes)) {
                 Some(Ok(group)) if !group.members.is_empty() => {
                     drop(self.classic.insert(key, group))
                 }

@@ -102,7 +102,11 @@ impl LogWriter {
         open.wait_until(|| log.written_end_offset() >= log.log_end_offset())?;
         // K-4: a log that repeats the offsets of its chain must replace it.
         if partition.is_compacted
-            && partition.chain.as_ref().and_then(|it| it.end_offset()) > Some(start.next_offset)
+            && partition
+                .chain
+                .as_ref()
+                .and_then(|chain| chain.end_offset())
+                > Some(start.next_offset)
         {
             log.compaction().note_removed_tombstones(end)?;
         }
@@ -156,7 +160,8 @@ impl LogWriter {
     fn read(&self, piece: &Piece) -> Result<Bytes, RebuildError> {
         let path = spooled(&self.spool, piece.object);
         let mut bytes = vec![0; piece.bytes as usize];
-        let read = File::open(&path).and_then(|it| it.read_exact_at(&mut bytes, piece.position));
+        let read =
+            File::open(&path).and_then(|file| file.read_exact_at(&mut bytes, piece.position));
         read.map_err(RebuildError::io(&path))?;
         Ok(bytes.into())
     }

@@ -48,8 +48,10 @@ impl Changes<'_> {
                 true
             }
             // The addresses of the original's brokers would send the copy's clients there.
-            Record::Config(it) if is_copy && it.resource.kind == ConfigResourceType::Broker => {
-                it.resource.name.is_empty()
+            Record::Config(setting)
+                if is_copy && setting.resource.kind == ConfigResourceType::Broker =>
+            {
+                setting.resource.name.is_empty()
             }
             // Only the original's chains and cuts have these records.
             Record::KeptTopic(_)
@@ -62,16 +64,16 @@ impl Changes<'_> {
             }
             // A drill must not put load on the source of an import.
             Record::Import(_) => !is_copy,
-            Record::TopicImport(_, Some(it)) => {
-                it.is_cancelled |= is_copy;
+            Record::TopicImport(_, Some(import)) => {
+                import.is_cancelled |= is_copy;
                 true
             }
-            Record::KeptTopic(it) => {
-                self.extend(&mut it.window);
+            Record::KeptTopic(kept) => {
+                self.extend(&mut kept.window);
                 true
             }
-            Record::RetentionHold(it) => {
-                self.extend(&mut it.window);
+            Record::RetentionHold(hold) => {
+                self.extend(&mut hold.window);
                 true
             }
             _ => true,
@@ -103,7 +105,9 @@ impl Changes<'_> {
     /// brokers, a reassignment moves the partition to them when they have joined.
     fn place(&self, partition: &mut PartitionRecord) {
         let moving = partition.reassignment.take();
-        let old = moving.as_ref().map_or(&partition.replicas, |it| &it.target);
+        let old = moving
+            .as_ref()
+            .map_or(&partition.replicas, |reassignment| &reassignment.target);
         let target = self.target(old, partition.partition);
         partition.replicas = target.clone();
         if !target.contains(&self.node_id) {
@@ -114,7 +118,8 @@ impl Changes<'_> {
             partition.reassignment = Some(Box::new(Reassignment { original, target }));
         }
         let epoch = self.epochs.get(&(partition.topic_id, partition.partition));
-        partition.leader_epoch = epoch.map_or(partition.leader_epoch, |it| it.saturating_add(1));
+        partition.leader_epoch =
+            epoch.map_or(partition.leader_epoch, |epoch| epoch.saturating_add(1));
         partition.partition_epoch = partition.partition_epoch.max(partition.leader_epoch); // M-4
         partition.leader = Some(self.node_id);
         partition.isr = vec![self.node_id].into();
@@ -157,7 +162,7 @@ pub(super) fn topic_setting(topic: &TopicName, name: &str, value: &str) -> Recor
 pub(super) fn brokers_of(image: &Image) -> Vec<BrokerId> {
     let partitions = image.topics().iter().flat_map(|topic| topic.partitions());
     let ids: BTreeSet<_> = partitions
-        .flat_map(|it| it.replicas.iter().copied())
+        .flat_map(|partition| partition.replicas.iter().copied())
         .collect();
     ids.into_iter().collect()
 }
@@ -215,10 +220,10 @@ mod tests {
     fn replicas(image: &Image) -> Vec<(Vec<i32>, usize)> {
         let partitions = image.topics().by_id(TOPIC).unwrap().partitions().iter();
         partitions
-            .map(|it| {
+            .map(|partition| {
                 (
-                    it.replicas.iter().map(|id| id.0).collect(),
-                    it.replication_factor(),
+                    partition.replicas.iter().map(|id| id.0).collect(),
+                    partition.replication_factor(),
                 )
             })
             .collect()

@@ -22,7 +22,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 pub async fn has_lost_older_cluster(config: &BrokerConfig) -> bool {
     let has_stopped = async {
         let found = find(config, config.strandline.cluster_id.as_deref()).await;
-        let (catalogue, _) = found.filter(|it| !it.1.cut.topics.is_empty())?;
+        let (catalogue, _) = found.filter(|found| !found.1.cut.topics.is_empty())?;
         liveness::has_stopped(&LivenessCheck::take(&catalogue, &[]).await.ok()?)
             .await
             .ok()
@@ -33,7 +33,8 @@ pub async fn has_lost_older_cluster(config: &BrokerConfig) -> bool {
 /// Returns `true` if the `wanted` cluster, or else the only one in the bucket, is an older one.
 pub(crate) fn is_older_cluster(config: &BrokerConfig, wanted: Option<&str>) -> bool {
     let wanted = wanted.or(config.strandline.cluster_id.as_deref());
-    tokio::runtime::Runtime::new().is_ok_and(|it| it.block_on(find(config, wanted)).is_some())
+    tokio::runtime::Runtime::new()
+        .is_ok_and(|runtime| runtime.block_on(find(config, wanted)).is_some())
 }
 
 async fn find(config: &BrokerConfig, wanted: Option<&str>) -> Option<(Catalogue, Source)> {

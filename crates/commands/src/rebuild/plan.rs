@@ -65,26 +65,26 @@ impl Plan {
     /// Lets a copy prefer the records of a kept cut to those of the chains. The cluster itself would
     /// have to give up one or the other (H-8).
     pub(super) fn start_from_kept_cut(&mut self, is_copy: bool, lost: &HashSet<ObjectId>) {
-        for it in &mut self.partitions {
-            let end = it
+        for partition in &mut self.partitions {
+            let end = partition
                 .chain_range()
                 .and_then(|(chain, log)| chain.end_for_kept(log));
             if is_copy && end.is_some() {
                 self.notes.push(format!(
                     "{} has the records of the cut, and none that were tiered later",
-                    it.id
+                    partition.id
                 ));
-                let view = it.chain.as_ref().map(|it| it.remote.view());
-                if view.is_some_and(|it| {
-                    Some(it.manifest().cleaned_end()) > end && Some(it.log_start_offset()) < end
+                let view = partition.chain.as_ref().map(|chain| chain.remote.view());
+                if view.is_some_and(|view| {
+                    Some(view.manifest().cleaned_end()) > end && Some(view.log_start_offset()) < end
                 }) {
-                    self.notes.push(format!("{} may lack keys: its older records were compacted against records that are left out", it.id));
+                    self.notes.push(format!("{} may lack keys: its older records were compacted against records that are left out", partition.id));
                     self.is_damaged = true;
                 }
-                it.chain_end = end;
-                it.lay_out(lost);
-            } else if it.has_other_records() {
-                self.notes.push(format!("the cut's records of {} are left out, because its chain has others at their offsets: --as-copy returns them", it.id));
+                partition.chain_end = end;
+                partition.lay_out(lost);
+            } else if partition.has_other_records() {
+                self.notes.push(format!("the cut's records of {} are left out, because its chain has others at their offsets: --as-copy returns them", partition.id));
                 self.is_damaged = true;
             }
         }
@@ -133,14 +133,14 @@ impl Planned {
         let is_stale = self
             .exported
             .as_ref()
-            .is_some_and(|it| it.stale_since_ms.is_some());
+            .is_some_and(|log| log.stale_since_ms.is_some());
         is_stale || self.layout.missing().next().is_some()
     }
 
     /// Returns `true` if the partition is stale, but has exactly the state of an earlier cut.
     /// An export that has failed midway leaves it short, with a later high watermark.
     pub(super) fn is_from_earlier_cut(&self) -> bool {
-        let is_unchanged = |it: &ExportedLog| it.stale_since_ms.is_some() && !it.is_short();
+        let is_unchanged = |log: &ExportedLog| log.stale_since_ms.is_some() && !log.is_short();
         self.exported.as_ref().is_some_and(is_unchanged)
             && !self.layout.is_damaged
             && self.layout.missing().next().is_none()
@@ -187,15 +187,15 @@ fn layout(
     let none = ExportedLog::default();
     let log = log.unwrap_or(&none);
     let mut chain = chain
-        .map(|it| ChainRange::of(&it.remote.view(), log))
+        .map(|chain| ChainRange::of(&chain.remote.view(), log))
         .unwrap_or_default();
     if let Some(end) = chain_end {
         chain = ChainRange {
             log_start_offset: chain.log_start_offset.min(end),
             end_offset: chain
                 .end_offset
-                .map(|it| it.min(end))
-                .filter(|it| *it > chain.log_start_offset),
+                .map(|offset| offset.min(end))
+                .filter(|offset| *offset > chain.log_start_offset),
             shared_epoch: None,
         };
     }
@@ -224,7 +224,7 @@ impl Planner<'_> {
         let mut chains = self.open(wanted, old).await?;
         let tombstones = chains
             .iter()
-            .filter(|it| it.1.remote.view().manifest().deleted);
+            .filter(|entry| entry.1.remote.view().manifest().deleted);
         let deleted: HashSet<_> = tombstones.map(|((id, _), _)| *id).collect();
         let mut notes = Vec::new();
         let image = self.follow_chains(&chains, &mut notes)?;
@@ -247,7 +247,7 @@ impl Planner<'_> {
                 let chain = chains.remove(&key);
                 let seen = chain
                     .as_ref()
-                    .map_or(0, |it| it.remote.view().manifest().leader_epoch);
+                    .map_or(0, |chain| chain.remote.view().manifest().leader_epoch);
                 let chain = chain.filter(|_| tiered.contains(&key) || with_history.contains(&key));
                 let exported = self.source.cut.log(topic.id(), index).cloned();
                 partitions.push(Planned {
@@ -283,7 +283,8 @@ impl Planner<'_> {
         self.progress.begin("reading the chains", keys.len());
         let open = |(topic_id, partition): (TopicId, i32)| async move {
             let known = image.topics().by_id(topic_id);
-            let topic = known.map_or_else(|| topic_id.to_string(), |it| it.name().to_string());
+            let topic =
+                known.map_or_else(|| topic_id.to_string(), |topic| topic.name().to_string());
             let chain = match Chain::open(
                 self.tier,
                 RemotePartitionId {
@@ -319,14 +320,14 @@ impl Planner<'_> {
             self.source
                 .cut
                 .log(topic.id(), 0)
-                .is_some_and(|it| it.content == Content::Compacted)
-                && overrides.is_none_or(|it| !it.contains_key("cleanup.policy"))
+                .is_some_and(|log| log.content == Content::Compacted)
+                && overrides.is_none_or(|overrides| !overrides.contains_key("cleanup.policy"))
                 && !topic_config(image, topic.name(), self.config)
                     .cleanup_policy
                     .compact
         });
         topics
-            .map(|it| topic_setting(it.name(), "cleanup.policy", "compact"))
+            .map(|topic| topic_setting(topic.name(), "cleanup.policy", "compact"))
             .collect()
     }
 
@@ -337,9 +338,13 @@ impl Planner<'_> {
             let keys = (0..)
                 .take(topic.partitions().len())
                 .map(|index| (topic.id(), index));
-            let content = |(id, index)| self.source.cut.log(id, index).map(|it| it.content);
+            let content = |(id, index)| self.source.cut.log(id, index).map(|log| log.content);
             let config = topic_config(image, topic.name(), self.config);
-            let has_segments = |key| chains.get(&key).is_some_and(|it| it.end_offset().is_some());
+            let has_segments = |key| {
+                chains
+                    .get(&key)
+                    .is_some_and(|chain| chain.end_offset().is_some())
+            };
             let was_tiered = keys
                 .clone()
                 .any(|key| content(key).map_or(has_segments(key), Content::is_tiered));
@@ -357,15 +362,15 @@ impl Planner<'_> {
             let own = image
                 .topics()
                 .by_id(id)
-                .and_then(|it| image.configs().topic(it.name()));
-            let is_given_up = own.is_some_and(|it| {
-                TopicConfig::ends_tiering(it) && TopicConfig::confirms_deletion(it)
+                .and_then(|topic| image.configs().topic(topic.name()));
+            let is_given_up = own.is_some_and(|overrides| {
+                TopicConfig::ends_tiering(overrides) && TopicConfig::confirms_deletion(overrides)
             });
             let is_whole = self.source.cut.log(id, index).is_some_and(|log| {
                 let first = log
                     .pieces
                     .first()
-                    .map_or(log.end_offset, |it| it.base_offset);
+                    .map_or(log.end_offset, |piece| piece.base_offset);
                 log.content == Content::Compacted && first <= log.log_start_offset
             });
             chain.end_offset().is_some() && !is_given_up && !is_whole
@@ -419,11 +424,12 @@ impl Planner<'_> {
             let known = image
                 .topics()
                 .by_id(topic_id)
-                .map(|it| it.partitions().len() as i32);
+                .map(|topic| topic.partitions().len() as i32);
             let mut records = Vec::new();
             if known.is_none() {
-                let free = TopicName::new(&name).ok().filter(|it| {
-                    image.topics().by_name(it).is_none() && image.topics().colliding(it).is_none()
+                let free = TopicName::new(&name).ok().filter(|name| {
+                    image.topics().by_name(name).is_none()
+                        && image.topics().colliding(name).is_none()
                 });
                 let Some(name) = free else {
                     notes.push(format!("the chains of topic {name} with the id {topic_id} are left out, because another topic has its name"));
@@ -437,7 +443,8 @@ impl Planner<'_> {
                     topic_id,
                 }));
                 records.extend(
-                    ["retention.ms", "retention.bytes"].map(|it| topic_setting(&name, it, "-1")),
+                    ["retention.ms", "retention.bytes"]
+                        .map(|setting| topic_setting(&name, setting, "-1")),
                 );
                 records.push(topic_setting(&name, "cleanup.policy", "delete"));
             } else if known < Some(count) {

@@ -42,7 +42,7 @@ pub(super) async fn choose_cluster(
         (_, []) => format!(
             "{url} has no recovery catalogue: check the URL. A cluster exports one unless strandline.recovery.interval.ms is 0"
         ),
-        (Some(id), _) if found.iter().any(|it| it == id) => return Ok(id.to_owned()),
+        (Some(id), _) if found.iter().any(|found_id| found_id == id) => return Ok(id.to_owned()),
         (Some(id), _) => format!("{url} has no recovery catalogue of cluster {id}, only of {list}"),
         (None, [id]) => return Ok(id.clone()),
         (None, _) => format!("{url} holds the clusters {list}: choose one with --cluster"),
@@ -57,7 +57,7 @@ pub(super) async fn read(
     config: &BrokerConfig,
 ) -> Result<Source, RebuildError> {
     let newest = read_newest(catalogue, cluster_id, config).await?;
-    let Some(number) = number.filter(|it| *it != newest.cut.number) else {
+    let Some(number) = number.filter(|number| *number != newest.cut.number) else {
         return Ok(newest);
     };
     let kept = KeptCuts(catalogue).numbers().await?;
@@ -79,7 +79,7 @@ pub(super) async fn read(
     let own_retention = exported_image::own_retention(config);
     let safer = SaferSettings::find(&image, &newer, node_id, own_retention);
     let image = image.after(&Vec::from_iter(
-        safer.iter().flat_map(|it| it.records(&image)),
+        safer.iter().flat_map(|setting| setting.records(&image)),
     ))?;
     // The new cluster's epochs and ids must also be above those of the cuts that it skips.
     let generations = newest.image.generation().saturating_sub(image.generation());
@@ -139,10 +139,12 @@ async fn read_newest(
     config: &BrokerConfig,
 ) -> Result<Source, RebuildError> {
     // The heartbeat is read first, so the listing has the cut that it names.
-    let heartbeat = catalogue.heartbeat().await?.and_then(|it| it.0);
+    let heartbeat = catalogue.heartbeat().await?.and_then(|stored| stored.0);
     let numbers = catalogue.numbers().await?;
     let mut damage = Vec::new();
-    if let Some(newer) = heartbeat.filter(|it| it.cut > numbers.last().copied().unwrap_or(0)) {
+    if let Some(newer) =
+        heartbeat.filter(|heartbeat| heartbeat.cut > numbers.last().copied().unwrap_or(0))
+    {
         damage.push(format!("cut {} is missing", newer.cut));
     }
     for number in numbers.iter().rev() {
@@ -160,9 +162,11 @@ async fn read_newest(
         // A skipped cut may have been the start of a rebuild.
         cut.rebuilds = cut.rebuilds.saturating_add(damage.len() as u32);
         let (image, omitted) = image_of(&object, cluster_id, config)?;
-        let confirmed = heartbeat.filter(|it| it.cut == cut.number);
+        let confirmed = heartbeat.filter(|heartbeat| heartbeat.cut == cut.number);
         return Ok(Source {
-            recovery_point_ms: confirmed.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms),
+            recovery_point_ms: confirmed
+                .map_or(0, |heartbeat| heartbeat.confirmed_ms)
+                .max(cut.taken_ms),
             newest: numbers.last().copied().unwrap_or(cut.number),
             omitted,
             skipped: None,
@@ -181,7 +185,7 @@ async fn read_newest(
 fn check_features(image: &Image) -> Result<(), ImageError> {
     for (name, level) in image.features().iter() {
         let mut supported = features::SUPPORTED.iter();
-        if !supported.any(|it| it.name == name && level <= it.max) {
+        if !supported.any(|feature| feature.name == name && level <= feature.max) {
             return Err(ImageError::Newer(format!(
                 "it uses level {level} of {name}"
             )));
@@ -191,14 +195,15 @@ fn check_features(image: &Image) -> Result<(), ImageError> {
 }
 
 fn omitted(record: &Record) -> Option<String> {
-    let Record::Config(it) = record else {
+    let Record::Config(setting) = record else {
         return None;
     };
-    let owner = match it.resource.name.as_str() {
+    let owner = match setting.resource.name.as_str() {
         "" => "all brokers".to_owned(),
         id => format!("broker {id}"),
     };
-    it.value
+    setting
+        .value
         .is_none()
-        .then(|| format!("{} of {owner}", it.name))
+        .then(|| format!("{} of {owner}", setting.name))
 }

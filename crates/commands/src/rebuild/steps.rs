@@ -29,7 +29,10 @@ pub(super) async fn download(
     spool: &Path,
     progress: &Progress,
 ) -> Result<HashSet<ObjectId>, RebuildError> {
-    let pieces = plan.partitions.iter().flat_map(|it| &it.layout.pieces);
+    let pieces = plan
+        .partitions
+        .iter()
+        .flat_map(|partition| &partition.layout.pieces);
     let needed: BTreeSet<_> = pieces.map(|piece| piece.object).collect();
     progress.begin("downloading the catalogue", needed.len());
     let downloads =
@@ -72,9 +75,9 @@ pub(super) async fn split_segments(
         };
         let view = chain.remote.view();
         let segment = view.segment_for_offset(end - 1).await?;
-        let Some(segment) =
-            segment.filter(|it| it.base_offset < end && it.next_offset() > end && !it.is_gap())
-        else {
+        let Some(segment) = segment.filter(|segment| {
+            segment.base_offset < end && segment.next_offset() > end && !segment.is_gap()
+        }) else {
             continue;
         };
         let mut at = segment.base_offset.max(view.log_start_offset());
@@ -107,10 +110,8 @@ pub(super) async fn split_segments(
             at = next_offset;
         }
         log.pieces.splice(0..0, pieces);
-        (log.tiered_end, partition.chain_end) = (
-            log.tiered_end.min(segment.base_offset),
-            Some(segment.base_offset),
-        );
+        log.tiered_end = log.tiered_end.min(segment.base_offset);
+        partition.chain_end = Some(segment.base_offset);
         partition.lay_out(lost);
     }
     Ok(())
@@ -125,13 +126,14 @@ pub(super) async fn check_producers(
         let exported = partition.exported.as_ref();
         // An idle partition needs no request.
         let is_idle = |chain: &Chain| {
-            exported
-                .is_some_and(|it| it.pieces.is_empty() && Some(it.end_offset) == chain.end_offset())
+            exported.is_some_and(|log| {
+                log.pieces.is_empty() && Some(log.end_offset) == chain.end_offset()
+            })
         };
         let Some(chain) = partition
             .chain
             .as_ref()
-            .filter(|it| !is_idle(it) && partition.chain_end.is_none())
+            .filter(|chain| !is_idle(chain) && partition.chain_end.is_none())
         else {
             return Ok(None);
         };
@@ -241,7 +243,10 @@ pub(super) async fn write_logs(
     let config: &BrokerConfig = &live.get();
     progress.begin("writing the logs", plan.partitions.len());
     for number in 0..=2 {
-        let partitions = plan.partitions.iter().filter(|it| stage(it) == number);
+        let partitions = plan
+            .partitions
+            .iter()
+            .filter(|partition| stage(partition) == number);
         let written = stream::iter(partitions).map(|partition| async move {
             let topic = topic_config(&plan.image, &partition.id.topic, config);
             let settings = log_config(&topic, live.producer_id_expiration_ms());
@@ -269,8 +274,8 @@ async fn start_of(partition: &Planned) -> Result<RemoteStart, RebuildError> {
         Some(chain) => start_after_chain(&chain.remote).await?,
         None => None,
     };
-    let tiered = tiered.map(|it| it.accept(&partition.id));
-    let tiered = tiered.filter(|it| it.next_offset == next_offset);
+    let tiered = tiered.map(|tiered| tiered.accept(&partition.id));
+    let tiered = tiered.filter(|start| start.next_offset == next_offset);
     let (leader_epochs, producer_snapshot) = match tiered {
         Some(tiered) => (tiered.leader_epochs, tiered.producer_snapshot),
         None => (LeaderEpochs::default(), Default::default()),

@@ -41,13 +41,13 @@ pub(super) fn partitions<'a>(
     partitions: impl Iterator<Item = &'a Planned>,
 ) -> String {
     let head = ["PARTITION", "START", "END", "RECOVERY POINT", "MISSING"].map(str::to_owned);
-    let row = |it: &Planned| {
+    let row = |partition: &Planned| {
         vec![
-            it.id.to_string(),
-            it.layout.log_start_offset.to_string(),
-            it.layout.end_offset.to_string(),
-            time(it.recovery_point_ms(source.recovery_point_ms)),
-            missing(it),
+            partition.id.to_string(),
+            partition.layout.log_start_offset.to_string(),
+            partition.layout.end_offset.to_string(),
+            time(partition.recovery_point_ms(source.recovery_point_ms)),
+            missing(partition),
         ]
     };
     let rows = std::iter::once(Vec::from(head)).chain(partitions.map(row));

@@ -52,7 +52,7 @@ impl Target {
         let earlier: Marker = serde_json::from_slice(&text).unwrap_or_default();
         for dir in directories
             .iter()
-            .filter(|it| !earlier.directories.contains(it))
+            .filter(|dir| !earlier.directories.contains(dir))
         {
             if let Some(entry) = entries(dir, &directories)
                 .map_err(RebuildError::io(dir))?
@@ -135,7 +135,7 @@ impl Target {
     pub(super) fn finish(&self) -> Result<(), RebuildError> {
         fs::remove_dir_all(&self.spool).map_err(RebuildError::io(&self.spool))?;
         for dir in &self.marker.directories {
-            let flushed = File::open(dir).and_then(|it| Ok(rustix::fs::syncfs(it)?));
+            let flushed = File::open(dir).and_then(|file| Ok(rustix::fs::syncfs(file)?));
             flushed.map_err(RebuildError::io(dir))?;
         }
         let removed = fs::remove_file(&self.path).and_then(|()| self.sync_parent());
@@ -177,9 +177,9 @@ fn entries(dir: &Path, directories: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
         listed => listed?,
     };
     let mut paths = listed
-        .map(|it| Ok(it?.path()))
+        .map(|entry| Ok(entry?.path()))
         .collect::<io::Result<Vec<_>>>()?;
-    paths.retain(|it| {
+    paths.retain(|path| {
         // `strandline format` may have run on the empty directory. The data folder may hold the bucket.
         let ignored = [
             REBUILD_MARKER,
@@ -187,8 +187,8 @@ fn entries(dir: &Path, directories: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
             "bootstrap.records",
             DATA_FOLDER,
         ];
-        !ignored.iter().any(|name| it.ends_with(name))
-            && !directories.iter().any(|dir| dir.starts_with(it))
+        !ignored.iter().any(|name| path.ends_with(name))
+            && !directories.iter().any(|dir| dir.starts_with(path))
     });
     Ok(paths)
 }

@@ -89,10 +89,10 @@ impl Transactions {
     fn note_commit(&mut self, transaction: &Transaction) {
         let id = transaction.producer.id;
         let decided_ms = transaction.last_update_ms.saturating_add(CLOCK_MARGIN_MS);
-        let lacks = |it: &&TopicPartition| {
+        let lacks = |partition: &&TopicPartition| {
             self.incomplete
-                .get(it)
-                .is_some_and(|it| it.ms <= decided_ms)
+                .get(partition)
+                .is_some_and(|point| point.ms <= decided_ms)
         };
         for partition in transaction.partitions.iter().filter(lacks) {
             let listed = self
@@ -116,7 +116,10 @@ impl Transactions {
         if is_in_cut && self.is_decided(partition, id, epoch) {
             return TransactionOutcome::Committed;
         }
-        let is_outdated = self.producers.get(&id).is_some_and(|it| it.2.is_some());
+        let is_outdated = self
+            .producers
+            .get(&id)
+            .is_some_and(|producer| producer.2.is_some());
         match partition.is_short || partition.end > partition.cut_end || is_outdated {
             true => TransactionOutcome::LostPart,
             false => TransactionOutcome::Aborted,
@@ -128,7 +131,7 @@ impl Transactions {
         let cut_ms = self
             .incomplete
             .get(partition.id)
-            .map_or(self.taken_ms, |it| it.ms);
+            .map_or(self.taken_ms, |point| point.ms);
         partition.end > partition.cut_end && marker_ms >= cut_ms - CLOCK_MARGIN_MS
     }
 

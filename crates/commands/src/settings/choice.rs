@@ -108,7 +108,7 @@ impl Choice {
         let Loaded { config, warnings } = &self.other.loaded;
         let differs = warnings
             .iter()
-            .any(|it| matches!(it, ConfigWarning::Legacy(_)));
+            .any(|warning| matches!(warning, ConfigWarning::Legacy(_)));
         match self.is_assumed && differs && self.other.errors.is_empty() && is_older(config) {
             true => self.switch(),
             false => Ok(self),
@@ -153,14 +153,14 @@ impl Choice {
 /// Returns `true` if a directory has more than the files of a node that has only waited.
 pub(super) fn has_data(dir: &Path) -> bool {
     let mut entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    entries.any(|it| it.file_name() != ".lock" && it.file_name() != SETTINGS_MARKER)
+    entries.any(|entry| entry.file_name() != ".lock" && entry.file_name() != SETTINGS_MARKER)
 }
 
 fn has_other_voters(config: &BrokerConfig) -> bool {
     config
         .voters
         .iter()
-        .any(|it| it.node_id.0 != config.settings.node_id)
+        .any(|voter| voter.node_id.0 != config.settings.node_id)
 }
 
 fn stored_semantics(dir: &Path) -> Result<Option<Semantics>, Vec<String>> {
@@ -191,7 +191,7 @@ fn remove_unused(dir: &Path) {
     if is_attempt && !dir.join("boot-id").is_file() {
         let _ = clear_unused(dir);
     }
-    if let Some(folder) = dir.parent().filter(|it| it.ends_with(DATA_FOLDER)) {
+    if let Some(folder) = dir.parent().filter(|parent| parent.ends_with(DATA_FOLDER)) {
         let _ = fs::remove_dir(dir).and_then(|()| fs::remove_dir(folder));
     }
 }

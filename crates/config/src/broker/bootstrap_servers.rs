@@ -19,8 +19,9 @@ pub(crate) fn read_servers(
 ) -> Result<Vec<VoterAddress>, ConfigError> {
     let given = &settings.controller_quorum_bootstrap_servers;
     let refuse = |reason| conflict(&[(BOOTSTRAP_SERVERS, &given.join(","))], reason);
-    let parse =
-        |text: &String| HostPort::parse(text).filter(|it| !it.host.is_empty() && it.port != 0);
+    let parse = |text: &String| {
+        HostPort::parse(text).filter(|address| !address.host.is_empty() && address.port != 0)
+    };
     let servers: Option<Vec<_>> = given.iter().map(parse).collect();
     let mut servers = servers.ok_or_else(|| refuse("each entry must be host:port"))?;
     servers.sort_by_key(ToString::to_string);
@@ -56,7 +57,7 @@ fn own_entry<'a>(
     host_name: &str,
 ) -> Option<&'a HostPort> {
     let bound = listeners.controller.as_ref()?;
-    let exact = |address: &HostPort| servers.iter().find(|it| *it == address);
+    let exact = |address: &HostPort| servers.iter().find(|server| *server == address);
     let is_loopback = |host: &str| matches!(host, "localhost" | "127.0.0.1" | "::1");
     let is_wildcard = matches!(bound.host.as_str(), "" | "0.0.0.0" | "::");
     let is_this_machine = |host: &str| {
@@ -65,14 +66,14 @@ fn own_entry<'a>(
             || listeners
                 .advertised
                 .iter()
-                .any(|it| it.address.host == host);
+                .any(|listener| listener.address.host == host);
         host.eq_ignore_ascii_case(host_name) || is_likely && servers.len() > 1
     };
-    let mut local = servers.iter().filter(|it| {
-        it.port == bound.port
-            && match is_loopback(&it.host) {
+    let mut local = servers.iter().filter(|server| {
+        server.port == bound.port
+            && match is_loopback(&server.host) {
                 true => is_wildcard || is_loopback(&bound.host),
-                false => is_wildcard && is_this_machine(&it.host),
+                false => is_wildcard && is_this_machine(&server.host),
             }
     });
     let advertised = listeners.advertised_controller.as_ref().and_then(exact);

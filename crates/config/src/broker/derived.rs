@@ -52,9 +52,9 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
     };
     let cheap = "strandline.tier.cheap.defaults.enable";
     let is_new = layers.dynamic.has_new_defaults;
-    let is_cheap = layers
-        .value(cheap)
-        .map_or(is_new, |it| it.text.trim().eq_ignore_ascii_case("true"));
+    let is_cheap = layers.value(cheap).map_or(is_new, |given| {
+        given.text.trim().eq_ignore_ascii_case("true")
+    });
     let sweep_ms = if is_cheap { "604800000" } else { "86400000" };
     let scrub_ms = if layers.dynamic.has_second_defaults {
         "604800000"

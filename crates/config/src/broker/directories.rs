@@ -27,18 +27,18 @@ pub(crate) fn derive_data_dir(
     let log_dirs = given
         .text
         .split(',')
-        .map(|it| absolute(current_dir, it.trim()));
+        .map(|dir| absolute(current_dir, dir.trim()));
     let usual = absolute(current_dir, &layers.static_text(DATA_DIR));
-    let is_apart = !log_dirs.clone().any(|it| it.starts_with(&usual));
+    let is_apart = !log_dirs.clone().any(|dir| dir.starts_with(&usual));
     let apart = is_apart.then(|| ConfigWarning::DataApart(usual.clone()));
     if let Some(data_dir) = layers.given.get(DATA_DIR) {
         // The file of our image sets the data directory, and the user may have mounted only Kafka's.
         let is_kafkas =
-            matches!(&given.origin, Origin::Environment(it) if it.starts_with("KAFKA_"));
+            matches!(&given.origin, Origin::Environment(name) if name.starts_with("KAFKA_"));
         let apart = apart.filter(|_| is_kafkas && matches!(data_dir.origin, Origin::File { .. }));
         let has_own_places = ["metadata.log.dir", "strandline.store.url"]
             .iter()
-            .all(|it| layers.given.contains_key(it));
+            .all(|name| layers.given.contains_key(name));
         if apart.is_some() && !has_own_places && !(options.has_data)(&usual.join("metadata")) {
             errors.0.push(conflict(&[("log.dirs", &given.text), (DATA_DIR, &data_dir.text)], "the metadata and the default bucket would be outside Kafka's volume: set STRANDLINE_DATA_DIR to a durable directory, such as the folder strandline.data in the log directory"));
         }
@@ -52,13 +52,13 @@ pub(crate) fn derive_data_dir(
         )));
     }
     let places: Vec<_> = log_dirs
-        .map(|it| it.join(DATA_FOLDER))
+        .map(|dir| dir.join(DATA_FOLDER))
         .chain([usual.clone()])
         .collect();
     let used = |folder, setting| {
         let found = places
             .iter()
-            .find(|it| (options.has_data)(&it.join(folder)));
+            .find(|place| (options.has_data)(&place.join(folder)));
         found.filter(|_| !layers.given.contains_key(setting))
     };
     let used =

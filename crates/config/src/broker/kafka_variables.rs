@@ -9,12 +9,14 @@ const CLUSTER_ID: &str = "strandline.cluster.id";
 pub(crate) fn settings_in(environment: &[(String, String)]) -> Vec<(String, &(String, String))> {
     let named = environment
         .iter()
-        .filter_map(|it| Some((name_of(&it.0)?, it)));
+        .filter_map(|variable| Some((name_of(&variable.0)?, variable)));
     let mut found: Vec<_> = named.collect();
     // Other programs use this name too, so it counts only beside Kafka's variables.
     if !found.is_empty() {
-        let id = environment.iter().find(|it| it.0 == "CLUSTER_ID");
-        found.extend(id.map(|it| (CLUSTER_ID.to_owned(), it)));
+        let id = environment
+            .iter()
+            .find(|variable| variable.0 == "CLUSTER_ID");
+        found.extend(id.map(|variable| (CLUSTER_ID.to_owned(), variable)));
     }
     found.retain(|(name, (_, value))| name != CLUSTER_ID || !value.is_empty());
     found.sort_by_key(|&(_, (variable, _))| (variable.starts_with("KAFKA_CFG_"), variable));
@@ -31,7 +33,10 @@ fn name_of(variable: &str) -> Option<String> {
         .unwrap_or(rest)
         .to_ascii_lowercase();
     let words = words.replace("___", "-");
-    let parts: Vec<_> = words.split("__").map(|it| it.replace('_', ".")).collect();
+    let parts: Vec<_> = words
+        .split("__")
+        .map(|part| part.replace('_', "."))
+        .collect();
     let name = parts.join("_");
     Some(match name.as_str() {
         "cluster.id" | "kraft.cluster.id" => CLUSTER_ID.to_owned(),

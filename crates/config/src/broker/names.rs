@@ -110,5 +110,7 @@ pub(crate) fn known_names() -> impl Iterator<Item = &'static str> {
 /// Returns `true` if a broker setting is a password, a URL that may contain one, or unknown.
 pub fn may_be_secret(name: &str) -> bool {
     let setting = setting_of(name);
-    setting.is_none_or(|it| it.config_type.is_sensitive() || it.name.ends_with(".endpoint.url"))
+    setting.is_none_or(|setting| {
+        setting.config_type.is_sensitive() || setting.name.ends_with(".endpoint.url")
+    })
 }

@@ -48,13 +48,13 @@ pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
 /// that the node would tier into its default directory.
 pub(crate) fn refusals(ignored: &BTreeMap<String, Given>, lacks_store: bool) -> Vec<ConfigError> {
     let prefix = ignored.get("remote.log.storage.manager.impl.prefix");
-    let prefix = prefix.map_or("rsm.config.", |it| it.text.trim());
+    let prefix = prefix.map_or("rsm.config.", |given| given.text.trim());
     let refusal = |(name, given): (&String, &Given)| {
-        let value = Some(given.text.trim()).filter(|it| !it.is_empty())?;
+        let value = Some(given.text.trim()).filter(|text| !text.is_empty())?;
         let is_of_plug_in = name == "remote.log.storage.manager.class.name"
             || [prefix, "rsm.config.", "confluent.tier."]
                 .iter()
-                .any(|it| name.starts_with(it));
+                .any(|prefix| name.starts_with(prefix));
         let fix = fix(name, value).map(str::to_owned);
         Some(ConfigError::NotIgnored {
             name: quote(name),
@@ -75,16 +75,20 @@ fn fix(name: &str, value: &str) -> Option<&'static str> {
     }
     let is_override = name.starts_with("listener.name.");
     let mut rows = REFUSED.iter();
-    let (_, harmless, fix) = rows.find(|it| it.0 == name || is_override && name.ends_with(it.0))?;
+    let (_, harmless, fix) =
+        rows.find(|row| row.0 == name || is_override && name.ends_with(row.0))?;
     let class = value
         .strip_prefix(PACKAGE)
-        .and_then(|it| it.rsplit('.').next());
+        .and_then(|class| class.rsplit('.').next());
     let value = class.unwrap_or(value);
-    (!harmless.iter().any(|it| it.eq_ignore_ascii_case(value))).then_some(fix)
+    (!harmless
+        .iter()
+        .any(|allowed| allowed.eq_ignore_ascii_case(value)))
+    .then_some(fix)
 }
 
 fn plug_in_fix(name: &str, value: &str, lacks_store: bool) -> Option<String> {
-    let ends = |endings: &[&str]| endings.iter().any(|it| name.ends_with(it));
+    let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
     if ends(&["encryption.enabled"]) && value.eq_ignore_ascii_case("true") {
         return Some(ENCRYPTION.to_owned());
     }

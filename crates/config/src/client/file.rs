@@ -40,13 +40,14 @@ impl ClientFile {
         let last = self
             .0
             .iter()
-            .rfind(|it| unaliased(&it.name) == unaliased(name));
-        last.map(|it| it.value.trim())
+            .rfind(|property| unaliased(&property.name) == unaliased(name));
+        last.map(|property| property.value.trim())
     }
 
     /// Replaces a setting, or removes it.
     pub fn set(&mut self, name: &str, value: Option<String>) {
-        self.0.retain(|it| unaliased(&it.name) != unaliased(name));
+        self.0
+            .retain(|property| unaliased(&property.name) != unaliased(name));
         self.0.extend(value.map(|value| Property {
             name: name.to_owned(),
             value,
@@ -56,14 +57,16 @@ impl ClientFile {
 
     /// Returns the names and values in the file's order.
     pub fn entries(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|it| (it.name.as_str(), it.value.trim()))
+        self.0
+            .iter()
+            .map(|property| (property.name.as_str(), property.value.trim()))
     }
 
     /// Replaces references such as `${env:NAME}` in the addresses.
     pub fn resolve_servers(&mut self, sources: &Sources) -> Result<(), String> {
         let classes = self
             .entries()
-            .filter_map(|it| Some((declared_name(it.0)?.to_owned(), it.1.to_owned())));
+            .filter_map(|entry| Some((declared_name(entry.0)?.to_owned(), entry.1.to_owned())));
         let providers = Providers {
             classes: classes.collect(),
             environment: sources.environment.clone(),
@@ -71,7 +74,7 @@ impl ClientFile {
         };
         let list = self
             .get(Self::SERVERS)
-            .map(|it| providers.resolve(it))
+            .map(|list| providers.resolve(list))
             .transpose()?;
         self.set(Self::SERVERS, list);
         Ok(())
@@ -94,12 +97,12 @@ impl ClientFile {
         };
         let all = list
             .split([',', ' '])
-            .filter(|it| !it.is_empty())
+            .filter(|server| !server.is_empty())
             .map(|text| {
-                let text = text.split_once("://").map_or(text, |it| it.1);
+                let text = text.split_once("://").map_or(text, |parts| parts.1);
                 let found = HostPort::parse(text)
                     .or_else(|| HostPort::parse(&format!("{text}:{DEFAULT_PORT}")));
-                found.filter(|it| !it.host.is_empty())
+                found.filter(|address| !address.host.is_empty())
             });
         match all.collect::<Option<Vec<_>>>() {
             Some(all) if !all.is_empty() => Ok(Some(all)),
@@ -134,7 +137,7 @@ impl fmt::Debug for ClientFile {
 /// Keeps the numbers of the lines.
 pub(crate) fn java_syntax(text: &str) -> String {
     let text = text.trim_start_matches(BYTE_ORDER_MARK);
-    let has = |name: &&str| text.lines().any(|it| it.trim_start().starts_with(name));
+    let has = |name: &&str| text.lines().any(|line| line.trim_start().starts_with(name));
     match ONLY_LIBRDKAFKA.iter().any(has) && !ONLY_JAVA.iter().any(has) {
         true => text.replace('\\', r"\\"),
         false => text.to_owned(),
@@ -153,7 +156,7 @@ fn foreign_address<'a>(name: &'a str, value: &'a str) -> Option<&'a str> {
     };
     std::iter::once(name).chain(rest.split('"')).find(|name| {
         let name = name.to_lowercase();
-        let letters = name.replace(|it: char| !it.is_alphabetic(), "");
+        let letters = name.replace(|character: char| !character.is_alphabetic(), "");
         let ends = [
             "bootstrapservers",
             "bootstrapserver",
@@ -164,7 +167,7 @@ fn foreign_address<'a>(name: &'a str, value: &'a str) -> Option<&'a str> {
             "kafkaurl",
             "kafkaapi",
         ];
-        ends.iter().any(|it| letters.ends_with(it))
+        ends.iter().any(|ending| letters.ends_with(ending))
             || strsim::levenshtein(&name, ClientFile::SERVERS) <= 2
     })
 }
@@ -186,9 +189,9 @@ mod tests {
     #[test]
     fn a_backslash_of_kcat_survives_reading_and_writing() {
         let file = ClientFile::parse("sasl.password=a\\u\\\nsasl.mechanisms=PLAIN").unwrap();
-        for it in [ClientFile::parse(&file.to_string()).unwrap(), file] {
+        for parsed in [ClientFile::parse(&file.to_string()).unwrap(), file] {
             assert_eq!(
-                [it.get("sasl.password"), it.get("sasl.mechanism")],
+                [parsed.get("sasl.password"), parsed.get("sasl.mechanism")],
                 [Some(r"a\u\"), Some("PLAIN")]
             );
         }

@@ -19,7 +19,7 @@ impl<const N: usize> Limits<N> {
     pub(super) fn values(&self, overrides: Option<&BTreeMap<String, String>>) -> [i32; N] {
         std::array::from_fn(|index| {
             let (default, limits) = &self.bounded[index];
-            let text = overrides.and_then(|it| it.get(self.settings[index].name));
+            let text = overrides.and_then(|overrides| overrides.get(self.settings[index].name));
             let value = text.and_then(|text| text.trim().parse().ok());
             let value = value.unwrap_or(*default);
             value.min(*limits.end()).max(*limits.start())

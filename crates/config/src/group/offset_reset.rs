@@ -27,7 +27,7 @@ fn duration_ms(text: &str) -> Option<i64> {
     let text = text.to_ascii_uppercase();
     let text = text
         .strip_prefix('P')
-        .filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+        .filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (date, time) = text.split_once('T').unwrap_or((text, ""));
     let time_ms = sum_ms(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1000)])?;
     sum_ms(date, &[('D', 86_400_000)])?.checked_add(time_ms)
@@ -44,7 +44,7 @@ fn sum_ms(mut text: &str, units: &[(char, i64)]) -> Option<i64> {
         if !whole
             .bytes()
             .chain(fraction.bytes())
-            .all(|it| it.is_ascii_digit())
+            .all(|byte| byte.is_ascii_digit())
         {
             return None;
         }

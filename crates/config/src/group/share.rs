@@ -180,8 +180,8 @@ impl ShareGroupSettings {
             self.limits().values(overrides);
         let text = |name| {
             overrides
-                .and_then(|it| it.get(name))
-                .map_or("", |it| it.trim())
+                .and_then(|overrides| overrides.get(name))
+                .map_or("", |value| value.trim())
         };
         let is = |name, value| text(name).eq_ignore_ascii_case(value);
         ShareGroupConfig {
@@ -226,7 +226,9 @@ impl ShareGroupSettings {
 /// Returns `true` if release 0.3.3 started with any value of this broker setting. An invalid value
 /// must therefore not stop a node.
 pub(crate) fn was_ignored(name: &str) -> bool {
-    SHARE_GROUP_SETTINGS.iter().any(|it| it.name == name)
+    SHARE_GROUP_SETTINGS
+        .iter()
+        .any(|setting| setting.name == name)
 }
 
 fn is_simple_assignor(text: &str) -> bool {

@@ -31,7 +31,8 @@ impl CheapDefaults {
             return Self::default();
         }
         let is_set = |name| {
-            topic_setting(name).is_some_and(|it| given(it, overrides, &broker.layers).is_some())
+            topic_setting(name)
+                .is_some_and(|setting| given(setting, overrides, &broker.layers).is_some())
         };
         let is_shortened = !is_set("local.retention.ms")
             && !is_set("local.retention.bytes")

@@ -56,7 +56,7 @@ impl TopicConfig {
 
     pub(super) fn asks_for_compaction(overrides: &Overrides) -> bool {
         let policies = overrides.get("cleanup.policy").map_or("", String::as_str);
-        policies.split(',').any(|it| it.trim() == "compact")
+        policies.split(',').any(|policy| policy.trim() == "compact")
     }
 
     /// Adjusts the effective values of a compacted topic.

@@ -130,7 +130,7 @@ impl TopicConfig {
 
 fn has(overrides: &Overrides, name: &str, value: &str) -> bool {
     let own = overrides.get(name);
-    own.is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
+    own.is_some_and(|own| own.trim().eq_ignore_ascii_case(value))
 }
 
 fn unknown_names(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {

@@ -37,7 +37,7 @@ pub(super) fn check(config: &TopicConfig, broker: &BrokerConfig) -> Vec<ConfigEr
     ];
     for (name, _) in uses
         .into_iter()
-        .filter(|it| it.1 && broker.strandline.schema_registry_url.is_none())
+        .filter(|usage| usage.1 && broker.strandline.schema_registry_url.is_none())
     {
         errors.push(conflict(
             &[(name, &"registry")],

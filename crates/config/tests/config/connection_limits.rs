@@ -15,7 +15,7 @@ fn listeners_and_addresses_have_their_own_limits() {
         config.connection_limits(),
         config.connection_limits_of("APPS"),
     ];
-    let limits = limits.map(|it| (it.max_open, it.per_second));
+    let limits = limits.map(|limits| (limits.max_open, limits.per_second));
     assert_eq!(limits, [(9, None), (5, Some(1.0))]);
     let of = |address: &str| config.max_connections_of(address.parse().unwrap());
     assert_eq!(["::ffff:10.0.0.1", "::1", "10.0.0.2"].map(of), [7, 0, 3]);

@@ -58,8 +58,9 @@ fn invalid_share_settings_only_warn_because_older_releases_ignored_them() {
 #[test]
 fn a_share_group_overrides_the_broker_within_its_limits() {
     let broker = broker("group.share.partition.max.record.locks=300");
-    let is_valid =
-        |it: &_| validate_group(it, &broker.consumer_groups, &broker.share_groups).is_ok();
+    let is_valid = |overrides: &_| {
+        validate_group(overrides, &broker.consumer_groups, &broker.share_groups).is_ok()
+    };
     let rows = [
         ("share.session.timeout.ms", "50000", "60001"),
         ("share.heartbeat.interval.ms", "6000", "4999"),

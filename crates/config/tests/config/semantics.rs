@@ -11,7 +11,7 @@ use crate::{broker, errors, load, load_from, machine};
 fn sources(file: &str, variables: &str) -> Sources {
     let pairs = variables
         .split_whitespace()
-        .map(|it| it.split_once('=').unwrap());
+        .map(|variable| variable.split_once('=').unwrap());
     Sources {
         file: Some(("f".into(), file.into())),
         environment: pairs
@@ -177,7 +177,9 @@ fn an_older_cluster_keeps_its_settings_and_gets_warnings() {
         "bootstrap.servers",
     ] {
         assert!(
-            warnings.iter().any(|it| it.to_string().contains(cause)),
+            warnings
+                .iter()
+                .any(|warning| warning.to_string().contains(cause)),
             "{cause}"
         );
     }
@@ -216,11 +218,12 @@ fn a_controller_must_find_itself_among_the_bootstrap_servers() {
         let loaded = load(&format!(
             "node.id=7\nlisteners=PLAINTEXT://:1,CONTROLLER://:2\ncontroller.quorum.bootstrap.servers={servers}"
         ));
-        loaded.map(|it| {
-            it.config
+        loaded.map(|loaded| {
+            loaded
+                .config
                 .voters
                 .iter()
-                .map(|it| it.node_id.0)
+                .map(|voter| voter.node_id.0)
                 .collect::<Vec<_>>()
         })
     };

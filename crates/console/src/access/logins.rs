@@ -89,7 +89,7 @@ impl Logins {
                     &given.password.unwrap_or_default(),
                 ),
             };
-            let principal = result.as_ref().ok().map(|it| &it.principal);
+            let principal = result.as_ref().ok().map(|grant| &grant.principal);
             let actor = Actor {
                 principal,
                 peer,
@@ -121,12 +121,14 @@ impl Logins {
     pub(crate) fn open(&self, login: Login) -> Result<String> {
         let mut sessions = self.sessions.lock();
         let now_ms = self.node.host.clock.monotonic_ms();
-        sessions.retain(|_, it| it.until_ms > now_ms);
+        sessions.retain(|_, session| session.until_ms > now_ms);
         let own = sessions
             .iter()
-            .filter(|it| it.1.grant.principal == login.grant.principal);
+            .filter(|entry| entry.1.grant.principal == login.grant.principal);
         if own.clone().count() >= MAX_SESSIONS_PER_USER
-            && let Some(oldest) = own.min_by_key(|it| it.1.until_ms).map(|it| it.0.clone())
+            && let Some(oldest) = own
+                .min_by_key(|entry| entry.1.until_ms)
+                .map(|entry| entry.0.clone())
         {
             sessions.remove(&oldest);
         }

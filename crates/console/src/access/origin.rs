@@ -18,15 +18,15 @@ pub(crate) fn check_host(headers: &HeaderMap, config: &BrokerConfig) -> Result<(
         .listeners
         .iter()
         .chain(&config.advertised_listeners)
-        .map(|it| &it.address);
+        .map(|listener| &listener.address);
     let mut own = kafka
         .chain(&config.http_listener)
-        .filter(|it| !it.host.is_empty());
+        .filter(|address| !address.host.is_empty());
     let mut listed = config.strandline.console_hosts.iter();
     if host == "localhost"
         || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-        || own.any(|it| it.host.eq_ignore_ascii_case(&host))
-        || listed.any(|it| host_of(authority(it)).as_ref() == Some(&host))
+        || own.any(|address| address.host.eq_ignore_ascii_case(&host))
+        || listed.any(|url| host_of(authority(url)).as_ref() == Some(&host))
     {
         return Ok(());
     }
@@ -37,16 +37,16 @@ pub(crate) fn check_host(headers: &HeaderMap, config: &BrokerConfig) -> Result<(
 
 pub(crate) fn check_origin(headers: &HeaderMap, config: &BrokerConfig) -> Result<()> {
     let is_own = |origin: &str| {
-        let scheme = origin.split_once("://").map(|it| it.0);
+        let scheme = origin.split_once("://").map(|parts| parts.0);
         // A proxy may end TLS, and may replace the `Host`.
         let listed = config
             .strandline
             .console_hosts
             .iter()
-            .map(|it| authority(it));
+            .map(|url| authority(url));
         let mut own = listed.chain(text(headers, header::HOST.as_str()));
         (scheme == Some("https") || scheme == Some("http") && !config.has_https())
-            && own.any(|it| it.eq_ignore_ascii_case(authority(origin)))
+            && own.any(|host| host.eq_ignore_ascii_case(authority(origin)))
     };
     // Browsers send no `Origin` for links and images.
     let site = text(headers, "sec-fetch-site");
@@ -60,12 +60,14 @@ pub(crate) fn check_origin(headers: &HeaderMap, config: &BrokerConfig) -> Result
 
 /// Returns a header's value, which is empty unless it is ASCII.
 pub(crate) fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
-    headers.get(name).map(|it| it.to_str().unwrap_or_default())
+    headers
+        .get(name)
+        .map(|value| value.to_str().unwrap_or_default())
 }
 
 fn authority(url: &str) -> &str {
     url.split_once("://")
-        .map_or(url, |it| it.1)
+        .map_or(url, |parts| parts.1)
         .trim_end_matches('/')
 }
 

@@ -53,7 +53,11 @@ pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, 
     policy.needs_certificate = asks_for_certificate(config, listener)
         && (!has_sasl || config.ssl(name).client_auth == ClientAuth::Required);
     policy.skips_logins = !has_logins(config, listener)
-        && (cluster.has_sasl || config.listeners.iter().any(|it| has_logins(config, it)));
+        && (cluster.has_sasl
+            || config
+                .listeners
+                .iter()
+                .any(|other| has_logins(config, other)));
     if policy.needs_certificate && !trusts_the_same(config, name) {
         return Err(format!(
             "the users of listener {name} have client certificates. To accept those, set strandline.http.ssl.enable=true and \
@@ -67,7 +71,7 @@ pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, 
 pub(crate) fn is_loopback(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
     host.eq_ignore_ascii_case("localhost")
-        || address.is_ok_and(|it| it.to_canonical().is_loopback())
+        || address.is_ok_and(|address| address.to_canonical().is_loopback())
 }
 
 /// Says why this is more than a cluster on a developer's machine.
@@ -76,17 +80,20 @@ fn exposure(config: &BrokerConfig, cluster: Cluster) -> Option<&'static str> {
         .listeners
         .iter()
         .chain(&config.advertised_listeners)
-        .map(|it| &it.address);
+        .map(|listener| &listener.address);
     let mut addresses = kafka
         .chain(&config.http_listener)
         .chain(&config.controller_listener);
     let mut tls = config.controller_tls_listener.iter();
-    if !cluster.is_on_loopback || !addresses.all(|it| is_loopback(&it.host)) {
+    if !cluster.is_on_loopback || !addresses.all(|address| is_loopback(&address.host)) {
         Some("a listener is not on loopback")
     } else if cluster.has_sasl
         || has_http_login(config)
         || config.controller_sasl_listener.is_some()
-        || config.listeners.iter().any(|it| has_logins(config, it))
+        || config
+            .listeners
+            .iter()
+            .any(|listener| has_logins(config, listener))
         || tls.any(|name| config.ssl(name).client_auth != ClientAuth::None)
     {
         Some("a listener has logins or client certificates")
@@ -107,15 +114,15 @@ fn listener(config: &BrokerConfig, cluster: Cluster) -> Result<Option<&Listener>
             )
         };
         return all
-            .find(|it| it.name.eq_ignore_ascii_case(name))
+            .find(|listener| listener.name.eq_ignore_ascii_case(name))
             .map(Some)
             .ok_or_else(unknown);
     }
-    let protected = all.filter(|it| has_logins(config, it));
-    let chosen = protected.min_by_key(|it| {
+    let protected = all.filter(|listener| has_logins(config, listener));
+    let chosen = protected.min_by_key(|listener| {
         (
-            config.connects_through(&it.name),
-            !it.security_protocol.has_sasl(),
+            config.connects_through(&listener.name),
+            !listener.security_protocol.has_sasl(),
         )
     });
     if chosen.is_none() && (cluster.has_sasl || has_http_login(config)) {
@@ -146,11 +153,11 @@ fn has_http_certificates(config: &BrokerConfig) -> bool {
 /// A certificate that is only valid for metrics must not become a Kafka user.
 fn trusts_the_same(config: &BrokerConfig, listener: &str) -> bool {
     let trust = |name| {
-        let it = config.ssl(name);
+        let ssl = config.ssl(name);
         (
-            it.truststore_location,
-            it.truststore_certificates,
-            it.principal_mapping_rules,
+            ssl.truststore_location,
+            ssl.truststore_certificates,
+            ssl.principal_mapping_rules,
         )
     };
     has_http_certificates(config) && trust(HTTP_LISTENER) == trust(listener)

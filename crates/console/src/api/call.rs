@@ -42,8 +42,8 @@ impl Call {
     pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T> {
         let parsed = Query::try_from_uri(&self.head.uri);
         parsed
-            .map(|it| it.0)
-            .map_err(|it| ErrorKind::Invalid.with(it.body_text()))
+            .map(|query| query.0)
+            .map_err(|rejection| ErrorKind::Invalid.with(rejection.body_text()))
     }
 
     /// Returns the parameters of a deletion. A `dry_run` in a body must not go unnoticed.
@@ -63,17 +63,17 @@ impl Call {
                 _ => serde_json::from_str(&value.to_string()),
             }
         });
-        parsed.map_err(|it| ErrorKind::Invalid.with(format!("the body is invalid: {it}")))
+        parsed.map_err(|error| ErrorKind::Invalid.with(format!("the body is invalid: {error}")))
     }
 
     fn check_json(&self) -> Result<()> {
         let kind = text(&self.head.headers, header::CONTENT_TYPE.as_str())
-            .and_then(|it| it.split(';').next());
-        if !kind.is_some_and(|it| it.trim().eq_ignore_ascii_case("application/json")) {
+            .and_then(|value| value.split(';').next());
+        if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
             return Err(ErrorKind::Invalid.with("the request needs Content-Type: application/json"));
         }
         // A misplaced `dry_run` must not become a real change.
-        if self.head.uri.query().is_some_and(|it| !it.is_empty()) {
+        if self.head.uri.query().is_some_and(|query| !query.is_empty()) {
             return Err(ErrorKind::Invalid.with("a request with a body takes no query parameters"));
         }
         // The parser would take an array's elements as the fields, in their order.
@@ -154,7 +154,7 @@ pub(crate) fn done() -> Response {
 fn restore_integers(value: &mut Value) -> usize {
     let whole = value
         .as_f64()
-        .filter(|it| value.is_f64() && it.fract() == 0.0 && it.abs() < MAX_EXACT);
+        .filter(|number| value.is_f64() && number.fract() == 0.0 && number.abs() < MAX_EXACT);
     match (value, whole) {
         (Value::Array(all), _) => all.iter_mut().map(restore_integers).sum(),
         (Value::Object(all), _) => all.values_mut().map(restore_integers).sum(),

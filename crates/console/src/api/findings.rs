@@ -39,91 +39,91 @@ type Fault = (
 
 const FAULTS: [Fault; 13] = [
     (
-        |it| it.partitions_to_restore > 0,
+        |status| status.partitions_to_restore > 0,
         Critical,
         "Partitions are offline because their logs are lost",
         "Mount the old disks and restart the brokers. If the disks are lost, restore the partitions from the bucket.",
         "strandline restore --dry-run",
     ),
     (
-        |it| it.is_store_failing,
+        |status| status.is_store_failing,
         Critical,
         "Requests to the bucket fail",
         "Check the store, the credentials and the network. Records stay on the disks until uploads work again.",
         DOCTOR,
     ),
     (
-        |it| it.is_unreachable,
+        |status| status.is_unreachable,
         Critical,
         "Connections from the other brokers fail",
         "Check the firewall, the name service and advertised.listeners.",
         "",
     ),
     (
-        |it| it.is_metadata_log_hanging,
+        |status| status.is_metadata_log_hanging,
         Critical,
         "The metadata log cannot be written",
         "Repair that disk, and stop no other voter until then.",
         "",
     ),
     (
-        |it| it.damaged_in_bucket > 0,
+        |status| status.damaged_in_bucket > 0,
         Critical,
         "Objects in the bucket are damaged or missing, and no disk has replaced them",
         "The broker's log names the objects and their offsets. Restore earlier versions of them while the bucket keeps those.",
         "strandline verify",
     ),
     (
-        |it| it.damaged_on_disk > 0,
+        |status| status.damaged_on_disk > 0,
         Critical,
         "Records on the disks are damaged, and no intact copy has been found",
         "The broker's log names the partitions and the offsets. Start their other replicas, and check the bucket.",
         "",
     ),
     (
-        |it| it.has_refused_tls_files,
+        |status| status.has_refused_tls_files,
         Warning,
         "Changed TLS files are unusable",
         "The broker's log names the cause. Correct the files before a restart, which would load them.",
         "",
     ),
     (
-        |it| it.unserved_partitions > it.partitions_to_restore,
+        |status| status.unserved_partitions > status.partitions_to_restore,
         Warning,
         "Some logs are not open",
         "New partitions open by themselves. If this lasts, the broker's log names the partitions and the cause.",
         "",
     ),
     (
-        |it| it.are_dead_letters_failing,
+        |status| status.are_dead_letters_failing,
         Warning,
         "A share group cannot write its dead letters",
         "The broker's log names the group and the cause. The queue stops until its dead-letter topic works.",
         "",
     ),
     (
-        |it| it.overdue_partitions > 0,
+        |status| status.overdue_partitions > 0,
         Warning,
         "Uploads are overdue",
         "Check the bucket. An open transaction also blocks a partition's uploads.",
         DOCTOR,
     ),
     (
-        |it| it.recovery.kept_cuts > 0,
+        |status| status.recovery.kept_cuts > 0,
         Warning,
         "The export keeps cuts with records that partitions have lost",
         "Read the records that you need from a copy of the cluster, and then purge the cuts.",
         "strandline cut --list",
     ),
     (
-        |it| it.logs_set_aside > 0,
+        |status| status.logs_set_aside > 0,
         Warning,
         "Logs are set aside",
         "Read the records that you need from the directories that end in -stray, and then delete those.",
         "",
     ),
     (
-        |it| it.import_lag_ms > LAGGING_IMPORT_MS,
+        |status| status.import_lag_ms > LAGGING_IMPORT_MS,
         Warning,
         "The import has not caught up with its source for five minutes",
         "That is normal during the first copy. Otherwise a failover now would lose the records since then.",
@@ -146,8 +146,8 @@ pub(super) fn of(
         let ids = Vec::from_iter(
             reports
                 .iter()
-                .filter(|it| is_on(&it.1))
-                .map(|it| it.0.to_string()),
+                .filter(|report| is_on(&report.1))
+                .map(|report| report.0.to_string()),
         );
         if !ids.is_empty() {
             let summary = format!(
@@ -164,8 +164,8 @@ pub(super) fn of(
     all.extend(of_partitions(partitions));
     let since_ms = health
         .recovery_point_ms
-        .or(reports.iter().map(|it| it.1.started_ms).min());
-    let age_ms = since_ms.map_or(0, |it| health.as_of_ms - it);
+        .or(reports.iter().map(|report| report.1.started_ms).min());
+    let age_ms = since_ms.map_or(0, |since_ms| health.as_of_ms - since_ms);
     let interval_ms = health.recovery_interval_ms;
     if interval_ms > 0 && age_ms > STALE_RECOVERY_MS.max(interval_ms.saturating_mul(2)) {
         let summary = format!(
@@ -178,7 +178,7 @@ pub(super) fn of(
         });
     }
     all.extend(of_zones(health));
-    all.sort_by_key(|it| it.severity);
+    all.sort_by_key(|finding| finding.severity);
     all
 }
 
@@ -211,17 +211,13 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
         add_disks(broker, &mut add);
     }
     let is_named = |id| {
-        health
-            .brokers
-            .iter()
-            .any(|it| it.id == id && matches!(it.state, BrokerState::Down | BrokerState::Silent))
+        health.brokers.iter().any(|broker| {
+            broker.id == id && matches!(broker.state, BrokerState::Down | BrokerState::Silent)
+        })
     };
-    for voter in health
-        .quorum
-        .voters
-        .iter()
-        .filter(|it| health.quorum.leader.is_some() && !it.is_responding && !is_named(it.id))
-    {
+    for voter in health.quorum.voters.iter().filter(|voter| {
+        health.quorum.leader.is_some() && !voter.is_responding && !is_named(voter.id)
+    }) {
         add(
             Warning,
             format!("Voter {} does not respond.", voter.id),
@@ -236,12 +232,12 @@ fn of_zones(health: &Health) -> Vec<Finding> {
     let mut zones = BTreeMap::<_, Vec<_>>::new();
     let voters = &health.quorum.voters;
     for broker in &health.brokers {
-        if let Some(zone) = broker.rack.as_deref().filter(|it| !it.is_empty()) {
-            let voter = voters.iter().find(|it| it.id == broker.id);
+        if let Some(zone) = broker.rack.as_deref().filter(|rack| !rack.is_empty()) {
+            let voter = voters.iter().find(|voter| voter.id == broker.id);
             zones
                 .entry(zone)
                 .or_default()
-                .extend(voter.map(|it| it.id.to_string()));
+                .extend(voter.map(|voter| voter.id.to_string()));
         }
     }
     let severity = if zones.len() >= 3 {

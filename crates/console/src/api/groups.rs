@@ -32,8 +32,8 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
     let query: ListQuery = call.query()?;
     let all = call.console.overview.groups().await?;
     let matches = paging::matcher(query.search.as_deref());
-    let is_shown = |it: &&TopicLag| {
-        query.topic.as_ref().is_none_or(|only| *only == it.topic) && call.may_see(&it.topic)
+    let is_shown = |topic: &&TopicLag| {
+        query.topic.as_ref().is_none_or(|only| *only == topic.topic) && call.may_see(&topic.topic)
     };
     let total = |group: &GroupLag| {
         TopicLag::total(
@@ -41,15 +41,13 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
                 .topics
                 .iter()
                 .filter(is_shown)
-                .map(|it| (it.lag, it.lag_ms)),
+                .map(|topic| (topic.lag, topic.lag_ms)),
         )
     };
     let mut keyed = Vec::new();
-    for group in all
-        .by_name
-        .values()
-        .filter(|it| matches(&it.name) && call.may(Describe, Resource::group(&it.name)))
-    {
+    for group in all.by_name.values().filter(|summary| {
+        matches(&summary.name) && call.may(Describe, Resource::group(&summary.name))
+    }) {
         let key = match query.sort.unwrap_or_default() {
             Sort::Name => None,
             Sort::Members => Some(group.members as i64),
@@ -59,22 +57,26 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
                 return Err(ErrorKind::Invalid.with("groups sort by name, members, lag or lag_ms"));
             }
         };
-        if query.topic.is_none() || group.topics.iter().any(|it| is_shown(&it)) {
+        if query.topic.is_none() || group.topics.iter().any(|topic| is_shown(&topic)) {
             keyed.push((key.unwrap_or(-1) as f64, &*group.name));
         }
     }
     let (names, paging) = paging::sorted_page(keyed, &query)?;
     let groups = names
         .iter()
-        .filter_map(|it| all.by_name.get(*it))
-        .map(|it| {
-            let topics = it.topics.iter().filter(is_shown).map(|it| &*it.topic);
-            let (lag, lag_ms) = total(it);
+        .filter_map(|name| all.by_name.get(*name))
+        .map(|group| {
+            let topics = group
+                .topics
+                .iter()
+                .filter(is_shown)
+                .map(|topic| &*topic.topic);
+            let (lag, lag_ms) = total(group);
             row(
-                &it.name,
-                it.is_share,
-                &it.state,
-                it.members,
+                &group.name,
+                group.is_share,
+                &group.state,
+                group.members,
                 topics.collect(),
                 lag,
                 lag_ms,
@@ -101,16 +103,20 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
     let state = read(&call, name).await?;
     let is_share = state.kind == GroupType::Share;
     let mut positions = positions(&state);
-    positions.retain(|it| call.may_see(&it.topic));
+    positions.retain(|position| call.may_see(&position.topic));
     add_lag(&call, &mut positions, is_share).await;
-    let committed = positions.iter().filter(|it| it.is_started);
-    let (lag, lag_ms) = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
+    let committed = positions.iter().filter(|position| position.is_started);
+    let (lag, lag_ms) = TopicLag::total(
+        committed
+            .clone()
+            .map(|position| (position.lag, position.lag_ms)),
+    );
     let group = row(
         name,
         is_share,
         &state.state,
         state.members.len(),
-        committed.map(|it| &*it.topic).collect(),
+        committed.map(|position| &*position.topic).collect(),
         lag,
         lag_ms,
     );
@@ -120,21 +126,25 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
         .await?
         .by_name
         .get(name)
-        .is_some_and(|it| it.topics.iter().all(|it| call.may_see(&it.topic)));
+        .is_some_and(|group| group.topics.iter().all(|topic| call.may_see(&topic.topic)));
     let mut history = overview.lag_history.lock().of(name);
     let at_ms = call.now_ms();
-    history.retain(|it| sees_all && it.at_ms < at_ms - 1000);
+    history.retain(|sample| sees_all && sample.at_ms < at_ms - 1000);
     history.push(LagSample {
         at_ms,
         lag: group.lag,
         lag_ms: group.lag_ms,
     });
     let (partitions, paging) = paging::page(positions.into_iter(), query.page, query.page_size)?;
-    let members = state.members.iter().take(MAX_ROWS).map(|it| Member {
-        id: short_name(&it.member).to_owned(),
-        client_id: short_name(&it.client).to_owned(),
-        host: short_name(&it.host).to_owned(),
-        partitions: it.assignment.values().map(|it| it.len()).sum(),
+    let members = state.members.iter().take(MAX_ROWS).map(|member| Member {
+        id: short_name(&member.member).to_owned(),
+        client_id: short_name(&member.client).to_owned(),
+        host: short_name(&member.host).to_owned(),
+        partitions: member
+            .assignment
+            .values()
+            .map(|partitions| partitions.len())
+            .sum(),
     });
     Ok(json(&GroupDetail {
         members: members.collect(),
@@ -167,11 +177,11 @@ fn positions(group: &GroupState) -> Vec<Position> {
             all.push(Position {
                 topic: topic.clone(),
                 partition,
-                offset: progress.and_then(|it| it.offset),
+                offset: progress.and_then(|progress| progress.offset),
                 end: None,
-                lag: progress.and_then(|it| it.share_lag),
+                lag: progress.and_then(|progress| progress.share_lag),
                 lag_ms: None,
-                client_id: owner.map(|it| short_name(&it.client).to_owned()),
+                client_id: owner.map(|member| short_name(&member.client).to_owned()),
                 members: readers.len(),
                 is_started: progress.is_some(),
             });
@@ -208,13 +218,19 @@ fn row(
 
 async fn add_lag(call: &Call, positions: &mut [Position], is_share: bool) {
     let mut by_leader = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-    for it in positions {
-        if let Some(topic) = call.image.topics().by_name(&it.topic)
-            && let Some(leader) = topic.partition(it.partition).and_then(|it| it.leader)
+    for position in positions {
+        if let Some(topic) = call.image.topics().by_name(&position.topic)
+            && let Some(leader) = topic
+                .partition(position.partition)
+                .and_then(|partition| partition.leader)
         {
             let (places, rows) = by_leader.entry(leader).or_default();
-            places.push((topic.id(), it.partition, it.offset.unwrap_or(Offset::MAX)));
-            rows.push(it);
+            places.push((
+                topic.id(),
+                position.partition,
+                position.offset.unwrap_or(Offset::MAX),
+            ));
+            rows.push(position);
         }
     }
     let mut calls = Vec::new();
@@ -231,7 +247,8 @@ async fn add_lag(call: &Call, positions: &mut [Position], is_share: bool) {
                         .zip(row.offset)
                         .map(|(end, offset)| (end - offset).max(0));
                 }
-                (row.end, row.lag_ms) = (end, row.offset.and(age_ms));
+                row.end = end;
+                row.lag_ms = row.offset.and(age_ms);
             }
         });
     }

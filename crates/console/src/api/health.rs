@@ -41,14 +41,14 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
             .image
             .cluster()
             .brokers()
-            .map(|it| broker(&call, it, reports, &load))
+            .map(|registered| broker(&call, registered, reports, &load))
             .collect(),
         quorum: quorum.clone(),
         topics: call
             .image
             .topics()
             .iter()
-            .filter(|it| !it.name().is_internal())
+            .filter(|topic| !topic.name().is_internal())
             .count(),
         partitions: call.image.topics().partition_count(),
         offline_partitions: partitions.offline.count,
@@ -56,7 +56,7 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         recovery_point_ms: reports
             .each
             .iter()
-            .filter_map(|it| it.1.recovery.point_ms)
+            .filter_map(|report| report.1.recovery.point_ms)
             .max(),
         recovery_interval_ms: if config.settings.remote_log_storage_system_enable {
             config.strandline.recovery_interval_ms as i64
@@ -66,12 +66,12 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         damage_findings: reports
             .each
             .iter()
-            .map(|it| it.1.damaged_on_disk + it.1.damaged_in_bucket)
+            .map(|report| report.1.damaged_on_disk + report.1.damaged_in_bucket)
             .sum(),
         scrubbed_ms: reports
             .each
             .iter()
-            .map(|it| it.1.scrubbed_ms)
+            .map(|report| report.1.scrubbed_ms)
             .min()
             .flatten(),
         import: import(&call, reports),
@@ -81,19 +81,23 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
     health.status = health
         .findings
         .first()
-        .map_or(Severity::Ok, |it| it.severity);
+        .map_or(Severity::Ok, |finding| finding.severity);
     Ok(json(&health))
 }
 
 fn import(call: &Call, reports: &Answers<Status>) -> Option<Import> {
-    let copies = call.image.topics().iter().filter_map(|it| it.import());
+    let copies = call
+        .image
+        .topics()
+        .iter()
+        .filter_map(|topic| topic.import());
     Some(Import {
         source: call.image.import()?.servers.clone(),
-        topics: copies.filter(|it| !it.is_cancelled).count(),
+        topics: copies.filter(|copy| !copy.is_cancelled).count(),
         lag_ms: reports
             .each
             .iter()
-            .map(|it| it.1.import_lag_ms)
+            .map(|report| report.1.import_lag_ms)
             .max()
             .unwrap_or(0),
     })
@@ -109,7 +113,7 @@ fn count(call: &Call) -> (Partitions, Load) {
         let add = |to: &mut Affected| {
             to.count += 1;
             if to.topics.len() < MAX_NAMED_TOPICS
-                && to.topics.last().is_none_or(|it| it != name)
+                && to.topics.last().is_none_or(|last| last != name)
                 && call.may_see(name)
             {
                 to.topics.push(name.to_owned());
@@ -118,8 +122,8 @@ fn count(call: &Call) -> (Partitions, Load) {
         for _ in topic
             .import()
             .iter()
-            .filter(|it| !it.is_cancelled)
-            .flat_map(|it| &it.stops)
+            .filter(|import| !import.is_cancelled)
+            .flat_map(|import| &import.stops)
         {
             add(&mut all.stopped_imports);
         }
@@ -144,21 +148,21 @@ fn count(call: &Call) -> (Partitions, Load) {
     (all, load)
 }
 
-fn broker(call: &Call, it: &BrokerImage, reports: &Answers<Status>, load: &Load) -> Broker {
+fn broker(call: &Call, broker: &BrokerImage, reports: &Answers<Status>, load: &Load) -> Broker {
     let status = reports
         .each
         .iter()
-        .find(|report| report.0 == it.id && !it.fenced)
-        .map(|it| &it.1);
-    let (leaders, replicas) = load.get(&it.id).copied().unwrap_or_default();
+        .find(|report| report.0 == broker.id && !broker.fenced)
+        .map(|report| &report.1);
+    let (leaders, replicas) = load.get(&broker.id).copied().unwrap_or_default();
     let listener = call
         .policy
         .sasl_listener
         .as_ref()
-        .and_then(|name| it.listener(name))
-        .or(it.listeners.first());
+        .and_then(|name| broker.listener(name))
+        .or(broker.listeners.first());
     Broker {
-        id: it.id.0,
+        id: broker.id.0,
         address: listener
             .map(|at| {
                 HostPort {
@@ -168,19 +172,21 @@ fn broker(call: &Call, it: &BrokerImage, reports: &Answers<Status>, load: &Load)
                 .to_string()
             })
             .unwrap_or_default(),
-        rack: it.rack.clone(),
-        state: if !it.is_alive() {
+        rack: broker.rack.clone(),
+        state: if !broker.is_alive() {
             BrokerState::Down
-        } else if reports.freshness.silent_brokers.contains(&it.id.0) {
+        } else if reports.freshness.silent_brokers.contains(&broker.id.0) {
             BrokerState::Silent
-        } else if call.image.is_cordoned(it.id) {
+        } else if call.image.is_cordoned(broker.id) {
             BrokerState::Cordoned
         } else {
             BrokerState::Up
         },
-        version: status.map(|it| it.version.clone()),
-        started_ms: status.map(|it| it.started_ms),
-        disks: status.map(|it| it.disks.clone()).unwrap_or_default(),
+        version: status.map(|status| status.version.clone()),
+        started_ms: status.map(|status| status.started_ms),
+        disks: status
+            .map(|status| status.disks.clone())
+            .unwrap_or_default(),
         leaders,
         replicas,
     }

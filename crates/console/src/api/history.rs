@@ -50,19 +50,20 @@ pub(super) async fn get_history(call: Call) -> Result<Response> {
     let sees_all = call.may(Describe, Resource::CLUSTER);
     let mut readers = BTreeMap::new();
     let mut running = Vec::new();
-    for (it, bytes) in &usage.rest.replays {
-        let is_visible = sees_all || it.principal == call.client.caller.principal.as_str();
-        let Some(fee) = fee_per_byte.get(&*it.topic).filter(|_| is_visible) else {
+    for (replay, bytes) in &usage.rest.replays {
+        let is_visible = sees_all || replay.principal == call.client.caller.principal.as_str();
+        let Some(fee) = fee_per_byte.get(&*replay.topic).filter(|_| is_visible) else {
             continue;
         };
-        let reader = readers.entry(&it.principal).or_insert_with(|| Reader {
-            principal: it.principal.clone(),
+        let reader = readers.entry(&replay.principal).or_insert_with(|| Reader {
+            principal: replay.principal.clone(),
             bytes: 0,
             fees: 0.0,
         });
         reader.bytes += bytes;
         reader.fees += fee * *bytes as f64;
-        running.extend((usage.freshness.as_of_ms - it.last_read_ms <= IDLE_MS).then_some(it));
+        running
+            .extend((usage.freshness.as_of_ms - replay.last_read_ms <= IDLE_MS).then_some(replay));
     }
     let (hits, misses) = usage.rest.cache;
     Ok(json(&History {
@@ -85,18 +86,19 @@ pub(super) async fn get_history(call: Call) -> Result<Response> {
 /// Joins what the brokers have seen of the same client.
 fn joined(parts: &[&Replay]) -> Vec<Replay> {
     let mut all = BTreeMap::<_, Replay>::new();
-    for &it in parts {
+    for &part in parts {
         let entry = all
-            .entry([&it.topic, &it.principal, &it.client_id])
+            .entry([&part.topic, &part.principal, &part.client_id])
             .and_modify(|sum| {
-                sum.bytes += it.bytes;
-                sum.bytes_per_second += it.bytes_per_second;
-                sum.started_ms = sum.started_ms.min(it.started_ms);
-                if it.last_read_ms > sum.last_read_ms {
-                    (sum.last_read_ms, sum.position_ms) = (it.last_read_ms, it.position_ms);
+                sum.bytes += part.bytes;
+                sum.bytes_per_second += part.bytes_per_second;
+                sum.started_ms = sum.started_ms.min(part.started_ms);
+                if part.last_read_ms > sum.last_read_ms {
+                    sum.last_read_ms = part.last_read_ms;
+                    sum.position_ms = part.position_ms;
                 }
             });
-        entry.or_insert_with(|| it.clone());
+        entry.or_insert_with(|| part.clone());
     }
     all.into_values().collect()
 }
@@ -114,7 +116,8 @@ pub(super) async fn get_timeline(call: Call) -> Result<Response> {
     let mut bins = Vec::new();
     let mut covered = own.partitions;
     if let Some(span) = Span::union(own.storage.bucket, own.storage.disk) {
-        (bins, covered) = (extents::bins(span), 0);
+        bins = extents::bins(span);
+        covered = 0;
         for (_, (count, filled)) in call
             .console
             .reporter
@@ -123,10 +126,10 @@ pub(super) async fn get_timeline(call: Call) -> Result<Response> {
             .each
         {
             covered += count;
-            for (sum, it) in bins.iter_mut().zip(filled) {
-                sum.only_bucket_bytes += it.only_bucket_bytes;
-                sum.both_bytes += it.both_bytes;
-                sum.only_disk_bytes += it.only_disk_bytes;
+            for (sum, bin) in bins.iter_mut().zip(filled) {
+                sum.only_bucket_bytes += bin.only_bucket_bytes;
+                sum.both_bytes += bin.both_bytes;
+                sum.only_disk_bytes += bin.only_disk_bytes;
             }
         }
     }

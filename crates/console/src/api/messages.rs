@@ -83,7 +83,7 @@ pub(super) async fn export_messages(call: Call) -> Result<Response> {
     let doubt = (!export.notices.is_empty()).then(|| export.notices.join("; "));
     let mark = if doubt.is_some() { ".incomplete" } else { "" };
     let file = format!("attachment; filename=\"{}{mark}.jsonl\"", call.topic_name());
-    let doubt = AppendHeaders(doubt.map(|it| ("strandline-incomplete", it)));
+    let doubt = AppendHeaders(doubt.map(|doubt| ("strandline-incomplete", doubt)));
     if query.dry_run == Some(true) {
         return Ok((doubt, done()).into_response());
     }
@@ -102,21 +102,24 @@ pub(super) async fn export_messages(call: Call) -> Result<Response> {
     responses((status = 200, description = "OK", body = crate::model::messages::Message)),
 ))]
 pub(super) async fn get_message(call: Call) -> Result<Response> {
-    let it = addressed(&call).await?;
+    let single = addressed(&call).await?;
     Ok(json(&preview::message(
-        it.partition,
-        &it.record,
-        it.texts,
-        it.is_cold,
+        single.partition,
+        &single.record,
+        single.texts,
+        single.is_cold,
         MAX_VALUE_BYTES,
     )))
 }
 
 /// Reads the record that the path names.
 pub(super) async fn addressed(call: &Call) -> Result<Single> {
-    let offset = call.path.get(2).and_then(|it| it.parse::<Offset>().ok());
+    let offset = call
+        .path
+        .get(2)
+        .and_then(|text| text.parse::<Offset>().ok());
     let offset = offset.ok_or_else(|| ErrorKind::Invalid.with("the offset must be a number"))?;
-    let partition = call.path.get(1).filter(|it| it.parse::<i64>().is_ok());
+    let partition = call.path.get(1).filter(|text| text.parse::<i64>().is_ok());
     let partition =
         partition.ok_or_else(|| ErrorKind::Invalid.with("the partition must be a number"))?;
     single(call, call.topic_name(), partition, offset).await
@@ -140,7 +143,7 @@ async fn open(
     kind: Kind,
 ) -> Result<(Reader, Stream)> {
     let partitions = Partitions {
-        is_committed: query.is_some_and(|it| it.uncommitted != Some(true)),
+        is_committed: query.is_some_and(|query| query.uncommitted != Some(true)),
         ..call.partitions(topic, AclOperation::Read)?
     };
     let filter = query.map_or(Ok(None), Filter::of)?.map(Arc::new);

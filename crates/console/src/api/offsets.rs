@@ -52,23 +52,26 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
         let indexes = partitions.choose(query.partitions.as_deref())?;
         check_count(preview.partitions.len() + indexes.len())?;
         let bounds = partitions.bounds(&indexes).await?;
-        for (new_offset, it) in partitions
+        for (new_offset, limits) in partitions
             .resolve(&bounds, from)
             .await?
             .into_iter()
             .zip(bounds)
         {
-            let old_offset = group.progress_in(topic, it.index).and_then(|it| it.offset);
-            let change = old_offset.map_or(0, |old| new_offset - old.clamp(it.start, it.end));
+            let old_offset = group
+                .progress_in(topic, limits.index)
+                .and_then(|progress| progress.offset);
+            let change =
+                old_offset.map_or(0, |old| new_offset - old.clamp(limits.start, limits.end));
             preview.repeated += (-change).max(0);
             preview.skipped += change.max(0);
-            preview.from_bucket += (it.disk_start - new_offset).max(0);
+            preview.from_bucket += (limits.disk_start - new_offset).max(0);
             preview.partitions.push(Move {
                 topic: topic.clone(),
-                partition: it.index,
+                partition: limits.index,
                 old_offset,
                 new_offset,
-                end: it.end,
+                end: limits.end,
             });
         }
     }
@@ -101,11 +104,11 @@ async fn commit(
 ) -> Result<()> {
     let results = group_offsets::commit(&call.client, &new.name, offsets).await;
     // Kafka's handler does not audit commits, because consumers send them all the time.
-    for it in &new.offsets {
+    for position in &new.offsets {
         let found = results
             .iter()
-            .find_map(|all| all.get(&it.topic)?.get(&it.partition));
-        let (event, result) = match found.map(|it| it.clone().map_err(ApiError::from)) {
+            .find_map(|all| all.get(&position.topic)?.get(&position.partition));
+        let (event, result) = match found.map(|result| result.clone().map_err(ApiError::from)) {
             Some(Ok(())) => (AuditEvent::Change, json!("success")),
             Some(Err(error)) if !error.is_retriable() => {
                 (AuditEvent::FailedChange, json!(error.error))
@@ -113,8 +116,8 @@ async fn commit(
             _ => (AuditEvent::Change, json!("unknown")),
         };
         call.client.node.audit.record(event, call.client.caller.actor(), || {
-            let old = group.progress_in(&it.topic, it.partition).and_then(|it| it.offset);
-            let target = json!({"group": new.name, "topic": it.topic, "partition": it.partition, "old_offset": old, "offset": it.offset});
+            let old = group.progress_in(&position.topic, position.partition).and_then(|progress| progress.offset);
+            let target = json!({"group": new.name, "topic": position.topic, "partition": position.partition, "old_offset": old, "offset": position.offset});
             json!({"api": "OffsetCommit", "target": target, "result": result})
         });
     }
@@ -127,40 +130,40 @@ async fn commit(
 async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic<i64>> {
     check_count(new.offsets.len())?;
     let mut by_topic = ByTopic::new();
-    for it in &new.offsets {
+    for position in &new.offsets {
         let is_known = call
-            .topic(&it.topic, Read)?
-            .partition(it.partition)
+            .topic(&position.topic, Read)?
+            .partition(position.partition)
             .is_some();
         if !is_known
             || by_topic
-                .entry(it.topic.clone())
+                .entry(position.topic.clone())
                 .or_default()
-                .insert(it.partition, it.offset)
+                .insert(position.partition, position.offset)
                 .is_some()
         {
             return Err(ErrorKind::Invalid.with(format!(
                 "partition {}-{} does not exist, or is listed twice",
-                it.topic, it.partition
+                position.topic, position.partition
             )));
         }
     }
     for (name, offsets) in &by_topic {
         let partitions = call.partitions(name, Read)?;
         let indexes = Vec::from_iter(offsets.keys().copied());
-        for (it, offset) in partitions
+        for (bounds, offset) in partitions
             .bounds(&indexes)
             .await?
             .into_iter()
             .zip(offsets.values())
         {
             // A consumer would fall back to its auto.offset.reset, and probably skip everything.
-            if !(it.start..=it.end).contains(offset) {
+            if !(bounds.start..=bounds.end).contains(offset) {
                 return Err(ErrorKind::Conflict.with(format!(
                     "offset {offset} is outside {}, which now has {} to {}",
-                    partitions.title(it.index),
-                    it.start,
-                    it.end
+                    partitions.title(bounds.index),
+                    bounds.start,
+                    bounds.end
                 )));
             }
         }

@@ -61,5 +61,5 @@ pub(crate) fn sorted_page<'n>(
         .then_with(|| a.1.cmp(b.1))
     });
     let (rows, paging) = page(rows.into_iter(), query.page, query.page_size)?;
-    Ok((rows.map(|it| it.1).collect(), paging))
+    Ok((rows.map(|row| row.1).collect(), paging))
 }

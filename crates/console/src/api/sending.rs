@@ -33,8 +33,8 @@ const CHANGED: &str = "the record at this offset differs from the letter's copy,
 pub(super) async fn send_message(call: Call) -> Result<Response> {
     let new = call.json::<NewMessage>()?;
     let mut headers = Vec::new();
-    for it in new.headers.into_iter().flatten() {
-        headers.push((it.key.into(), bytes("a header", it.value)?));
+    for header in new.headers.into_iter().flatten() {
+        headers.push((header.key.into(), bytes("a header", header.value)?));
     }
     let record = Record {
         offset: 0,
@@ -95,18 +95,19 @@ async fn failed_record(call: &Call) -> Result<(ResendPreview, Record)> {
     let original = messages::single(call, &topic, &partition.to_string(), offset).await;
     match copy {
         Some(copy) => {
-            let differs =
-                original.is_ok_and(|it| it.record.key != copy.key || it.record.value != copy.value);
+            let differs = original.is_ok_and(|original| {
+                original.record.key != copy.key || original.record.value != copy.value
+            });
             doubt = doubt.or(differs.then_some(CHANGED));
             found.record = Record { offset, ..copy };
         }
         None => {
-            found = original.map_err(|it| ApiError {
+            found = original.map_err(|error| ApiError {
                 message: format!(
                     "the dead letter has no copy of its record, and {}",
-                    it.message
+                    error.message
                 ),
-                ..it
+                ..error
             })?;
         }
     }
@@ -149,8 +150,8 @@ async fn send(
         (None, Some(key)) => partitioner::of_key(key, count) as i32,
         (None, None) => {
             let first = strandline_env::random::<u32>() as usize;
-            let mut all = (first..first + count).map(|it| (it % count) as i32);
-            all.find(|it| to.leader(*it).is_ok()).unwrap_or(0)
+            let mut all = (first..first + count).map(|index| (index % count) as i32);
+            all.find(|index| to.leader(*index).is_ok()).unwrap_or(0)
         }
     };
     let offset = Box::pin(produce::write(&to, partition, record)).await?;
@@ -162,10 +163,10 @@ async fn send(
 }
 
 fn bytes(part: &str, content: Option<Content>) -> Result<Option<Bytes>> {
-    let decoded = content.map(|it| match it {
+    let decoded = content.map(|content| match content {
         Content::Text(text) => Ok(text.into()),
-        Content::Encoded(it) => BASE64_STANDARD
-            .decode(String::from_iter(it.base64.split_whitespace()))
+        Content::Encoded(encoded) => BASE64_STANDARD
+            .decode(String::from_iter(encoded.base64.split_whitespace()))
             .map(Bytes::from),
     });
     decoded

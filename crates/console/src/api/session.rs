@@ -76,15 +76,15 @@ pub(crate) fn cookie(headers: &HeaderMap, node: &Node) -> Option<Proof> {
     // The cookies of other programs on this host may be any bytes.
     let mut pairs = all
         .iter()
-        .flat_map(|it| it.as_bytes().split(|byte| *byte == b';'));
-    let value = pairs.find_map(|it| {
-        str::from_utf8(it)
+        .flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
+    let value = pairs.find_map(|pair| {
+        str::from_utf8(pair)
             .ok()?
             .trim()
             .strip_prefix(&name)?
             .strip_prefix('=')
     })?;
-    let (issuer, secret) = value.split_once('.').filter(|it| it.1.len() < 100)?;
+    let (issuer, secret) = value.split_once('.').filter(|parts| parts.1.len() < 100)?;
     Some(Proof::Cookie(
         BrokerId(issuer.parse().ok()?),
         secret.to_owned(),
@@ -102,8 +102,8 @@ fn cookie_name(node: &Node) -> String {
 fn with_cookie(call: &Call, value: &str, response: Response) -> Response {
     let node = &call.client.node;
     let origin = text(&call.head.headers, header::ORIGIN.as_str());
-    let is_secure =
-        node.host.config.get().has_https() || origin.is_some_and(|it| it.starts_with("https:"));
+    let is_secure = node.host.config.get().has_https()
+        || origin.is_some_and(|origin| origin.starts_with("https:"));
     let cookie = format!(
         "{}={value}; HttpOnly; SameSite=Strict{}",
         cookie_name(node),
@@ -118,11 +118,11 @@ fn describe(call: &Call) -> Response {
         .policy
         .sasl_listener
         .as_ref()
-        .and_then(|it| node.backend.sasl(it));
+        .and_then(|listener| node.backend.sasl(listener));
     let has = |is_token| {
         sasl.iter()
-            .flat_map(|it| it.mechanisms())
-            .any(|it| (it == "OAUTHBEARER") == is_token)
+            .flat_map(|sasl| sasl.mechanisms())
+            .any(|mechanism| (mechanism == "OAUTHBEARER") == is_token)
     };
     let methods = [
         (LoginMethod::Password, has(false)),
@@ -131,7 +131,11 @@ fn describe(call: &Call) -> Response {
     ];
     json(&Session {
         principal: call.is_signed_in.then(|| caller.principal.to_string()),
-        methods: methods.iter().filter(|it| it.1).map(|it| it.0).collect(),
+        methods: methods
+            .iter()
+            .filter(|method| method.1)
+            .map(|method| method.0)
+            .collect(),
         is_read_only: call.policy.is_read_only,
         cluster: call.is_signed_in.then(|| Identity {
             id: node.metadata.cluster_id().to_owned(),

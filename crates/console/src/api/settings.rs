@@ -22,22 +22,22 @@ use crate::reports::messages::{Limits, Question};
 pub(super) async fn get_settings(call: Call) -> Result<Response> {
     let resource = configs::Resource::Topic(call.topic_name());
     let all = resource.describe(&call.client, true).await?;
-    let settings = all.iter().map(|it| Setting {
-        name: it.name.to_string(),
-        value: it.value.as_deref().map(str::to_owned),
-        display: it
+    let settings = all.iter().map(|config| Setting {
+        name: config.name.to_string(),
+        value: config.value.as_deref().map(str::to_owned),
+        display: config
             .value
             .as_ref()
-            .and_then(|value| setting::with_unit(&it.name, value)),
-        source: match it.config_source {
+            .and_then(|value| setting::with_unit(&config.name, value)),
+        source: match config.config_source {
             1 => Source::Topic,
             2 => Source::Broker,
             3 => Source::Cluster,
             4 => Source::File,
             _ => Source::Default,
         },
-        is_read_only: it.read_only,
-        documentation: it.documentation.as_deref().map(str::to_owned),
+        is_read_only: config.read_only,
+        documentation: config.documentation.as_deref().map(str::to_owned),
     });
     Ok(json(&Vec::from_iter(settings)))
 }
@@ -55,17 +55,19 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
     let broker = call.client.node.host.config.get();
     let kind = TopicKind::of(topic.name());
     let stored = call.image.configs().topic(topic.name());
-    let mut overrides = stored.map(|it| Overrides::clone(it)).unwrap_or_default();
+    let mut overrides = stored
+        .map(|stored| Overrides::clone(stored))
+        .unwrap_or_default();
     let (before, _) = TopicConfig::resolve_stored(&overrides, &broker, kind);
     let mut changes = Vec::new();
     for (name, value) in &change.settings {
         let value = value
             .as_ref()
-            .map(|it| without_unit(name, it))
+            .map(|value| without_unit(name, value))
             .transpose()?;
         changes.push((name.clone(), value.clone()));
         overrides.remove(name);
-        overrides.extend(value.map(|it| (name.clone(), it)));
+        overrides.extend(value.map(|value| (name.clone(), value)));
     }
     let (after, _) = TopicConfig::resolve_stored(&overrides, &broker, kind);
     let drops_bucket = !after.remote_storage_enable
@@ -125,6 +127,6 @@ async fn predict(call: &Call, topic: &TopicImage, limits: Limits) -> Result<Remo
 pub(super) fn without_unit(name: &str, value: &str) -> Result<String> {
     let parsed = setting::parse(&format!("{name}={}", value.trim()));
     parsed
-        .map(|it| it.1)
+        .map(|setting| setting.1)
         .map_err(|why| ErrorKind::Invalid.with(format!("{name} {why}")))
 }

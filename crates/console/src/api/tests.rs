@@ -25,7 +25,7 @@ fn description() -> Value {
                 MethodFilter::try_from(method.to_uppercase().parse::<Method>().unwrap()).unwrap();
             let route = ROUTES
                 .iter()
-                .find(|it| it.path == path && it.method == filter);
+                .find(|route| route.path == path && route.method == filter);
             assert!(route.expect(path).access != Access::Read || method == "get");
             narrow(operation);
             operation["responses"]["default"] = json!({
@@ -52,7 +52,10 @@ fn list_acl_names(all: &mut Value) {
         let parameters = all["paths"]["/api/v1/acls"]["delete"]["parameters"]
             .as_array_mut()
             .unwrap();
-        parameters.iter_mut().find(|it| it["name"] == name).unwrap()["schema"] = schema;
+        parameters
+            .iter_mut()
+            .find(|parameter| parameter["name"] == name)
+            .unwrap()["schema"] = schema;
     }
 }
 
@@ -79,9 +82,9 @@ fn narrow(operation: &mut Value) {
     let Some(Value::Array(parameters)) = operation.get_mut("parameters") else {
         return;
     };
-    parameters.retain(|it| !unused.contains(&it["name"].as_str().unwrap()));
-    for it in parameters {
-        it["schema"] = match it["name"].as_str().unwrap() {
+    parameters.retain(|parameter| !unused.contains(&parameter["name"].as_str().unwrap()));
+    for parameter in parameters {
+        parameter["schema"] = match parameter["name"].as_str().unwrap() {
             "sort" => json!({"type": "string", "enum": orders}),
             "page" => json!({"type": "integer", "minimum": 1, "maximum": u64::MAX}),
             "page_size" | "limit" => {

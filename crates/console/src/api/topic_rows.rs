@@ -38,7 +38,7 @@ impl<'c> TopicRows<'c> {
         let list = host
             .replicas
             .tier()
-            .map(|it| it.prices().clone())
+            .map(|tier| tier.prices().clone())
             .unwrap_or_default();
         let prices = Prices {
             bucket_per_gib_month: list.byte_month() * Prices::GIB,
@@ -61,19 +61,20 @@ impl<'c> TopicRows<'c> {
         let only = query
             .topic
             .as_ref()
-            .map(|it| call.topic(it, Describe))
+            .map(|name| call.topic(name, Describe))
             .transpose()?;
-        let rows = Self::load(call, only.map(|it| it.id())).await?;
+        let rows = Self::load(call, only.map(|topic| topic.id())).await?;
         if let Some(topic) = only {
             return Ok((rows, vec![topic]));
         }
         let matches = paging::matcher(query.search.as_deref());
-        let all = call.image.topics().iter().map(|it| &**it);
-        let listed = all.filter(|it| query.internal == Some(true) || !it.name().is_internal());
+        let all = call.image.topics().iter().map(|topic| &**topic);
+        let listed =
+            all.filter(|topic| query.internal == Some(true) || !topic.name().is_internal());
         Ok((
             rows,
             listed
-                .filter(|it| matches(it.name()) && call.may_see(it.name()))
+                .filter(|topic| matches(topic.name()) && call.may_see(topic.name()))
                 .collect(),
         ))
     }
@@ -91,9 +92,14 @@ impl<'c> TopicRows<'c> {
             let key = match query.sort.unwrap_or_default() {
                 Sort::Name => None,
                 Sort::Partitions => Some(topic.partitions().len() as f64),
-                Sort::Bytes => usage().map(|it| it.storage.bytes as f64),
-                Sort::Cost => usage().map(|it| self.prices.cost(&it.storage, it.fees).total),
-                Sort::Lag => consumers.get(name).and_then(|it| it.1).map(|it| it as f64),
+                Sort::Bytes => usage().map(|usage| usage.storage.bytes as f64),
+                Sort::Cost => {
+                    usage().map(|usage| self.prices.cost(&usage.storage, usage.fees).total)
+                }
+                Sort::Lag => consumers
+                    .get(name)
+                    .and_then(|totals| totals.1)
+                    .map(|lag| lag as f64),
                 Sort::Members | Sort::LagMs => {
                     return Err(ErrorKind::Invalid
                         .with("topics sort by name, partitions, bytes, cost or lag"));
@@ -104,8 +110,11 @@ impl<'c> TopicRows<'c> {
         let (names, paging) = paging::sorted_page(keyed, query)?;
         let topics = names
             .iter()
-            .filter_map(|it| self.call.image.topics().by_name(it));
-        Ok((topics.map(|it| self.row(it, &consumers)).collect(), paging))
+            .filter_map(|name| self.call.image.topics().by_name(name));
+        Ok((
+            topics.map(|topic| self.row(topic, &consumers)).collect(),
+            paging,
+        ))
     }
 
     pub(super) fn single(&self, topic: &TopicImage) -> Topic {
@@ -118,10 +127,11 @@ impl<'c> TopicRows<'c> {
             .groups
             .by_name
             .values()
-            .filter(|it| self.call.may(Describe, Resource::group(&it.name)));
-        for it in visible.flat_map(|it| &it.topics) {
-            let (count, lag) = consumers.entry(&it.topic).or_insert((0, Some(0)));
-            (*count, *lag) = (*count + 1, lag.zip(it.lag).map(|(a, b)| a.max(b)));
+            .filter(|summary| self.call.may(Describe, Resource::group(&summary.name)));
+        for topic in visible.flat_map(|group| &group.topics) {
+            let (count, lag) = consumers.entry(&topic.topic).or_insert((0, Some(0)));
+            *count += 1;
+            *lag = lag.zip(topic.lag).map(|(a, b)| a.max(b));
         }
         consumers
     }
@@ -134,7 +144,7 @@ impl<'c> TopicRows<'c> {
             .usage
             .topics
             .get(&topic.id())
-            .filter(|it| it.partitions == partitions.len());
+            .filter(|usage| usage.partitions == partitions.len());
         let (groups, lag) = consumers.get(name.as_str()).copied().unwrap_or_default();
         let config = call
             .may(DescribeConfigs, Resource::topic(name))
@@ -147,23 +157,23 @@ impl<'c> TopicRows<'c> {
             replication_factor: topic.replication_factor(),
             offline_partitions: partitions
                 .iter()
-                .filter(|it| leader(&call.image, it).is_none())
+                .filter(|partition| leader(&call.image, partition).is_none())
                 .count(),
             under_replicated_partitions: partitions
                 .iter()
-                .filter(|it| {
-                    leader(&call.image, it).is_some()
-                        && in_sync(&call.image, it).count() < it.replication_factor()
+                .filter(|partition| {
+                    leader(&call.image, partition).is_some()
+                        && in_sync(&call.image, partition).count() < partition.replication_factor()
                 })
                 .count(),
-            policy: config.map(|it| Policy {
-                is_tiered: it.remote_storage_enable,
-                is_compacted: it.cleanup_policy.compact,
-                retention_ms: it.retention().ms,
-                retention_bytes: it.retention().bytes,
+            policy: config.map(|config| Policy {
+                is_tiered: config.remote_storage_enable,
+                is_compacted: config.cleanup_policy.compact,
+                retention_ms: config.retention().ms,
+                retention_bytes: config.retention().bytes,
             }),
-            storage: usage.map(|it| it.storage),
-            cost: usage.map(|it| self.prices.cost(&it.storage, it.fees)),
+            storage: usage.map(|usage| usage.storage),
+            cost: usage.map(|usage| self.prices.cost(&usage.storage, usage.fees)),
             groups,
             lag,
         }
@@ -171,15 +181,15 @@ impl<'c> TopicRows<'c> {
 }
 
 pub(super) fn leader(image: &Image, partition: &PartitionImage) -> Option<BrokerId> {
-    partition.leader.filter(|it| image.cluster().is_alive(*it))
+    partition.leader.filter(|id| image.cluster().is_alive(*id))
 }
 
 pub(super) fn in_sync(image: &Image, partition: &PartitionImage) -> impl Iterator<Item = i32> {
     partition
         .isr
         .iter()
-        .filter(|it| image.cluster().is_alive(**it))
-        .map(|it| it.0)
+        .filter(|id| image.cluster().is_alive(**id))
+        .map(|id| id.0)
 }
 
 /// Returns for how long the topic's removed records can return.

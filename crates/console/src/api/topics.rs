@@ -49,20 +49,20 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
         query.page,
         query.page_size,
     )?;
-    let partitions = page.map(|(index, it)| {
+    let partitions = page.map(|(index, partition)| {
         let report = rows
             .usage
             .rest
             .partitions
             .iter()
-            .find(|it| it.0 == index as i32);
+            .find(|report| report.0 == index as i32);
         Partition {
             partition: index as i32,
-            leader: topic_rows::leader(&call.image, it).map(|id| id.0),
-            replicas: it.replicas.iter().map(|id| id.0).collect(),
-            isr: topic_rows::in_sync(&call.image, it).collect(),
-            offsets: report.map(|it| it.1),
-            storage: report.and_then(|it| it.2),
+            leader: topic_rows::leader(&call.image, partition).map(|id| id.0),
+            replicas: partition.replicas.iter().map(|id| id.0).collect(),
+            isr: topic_rows::in_sync(&call.image, partition).collect(),
+            offsets: report.map(|report| report.1),
+            storage: report.and_then(|report| report.2),
         }
     });
     let is_own = !topic.name().is_internal();
@@ -133,7 +133,7 @@ pub(super) async fn delete_topic(call: Call) -> Result<Response> {
     let query = call.deletion::<DeleteQuery>()?;
     refuse_internal(&call, Delete)?;
     let id = call.topic(name, Delete)?.id();
-    if query.id.is_some_and(|it| it != id.to_string()) {
+    if query.id.is_some_and(|wanted| wanted != id.to_string()) {
         return Err(ErrorKind::Conflict.with(format!(
             "topic {name} has another id: it was deleted and created again"
         )));

@@ -16,19 +16,21 @@ use crate::model::topics::{UndoCause, UndoEntry, UndoRequest};
     responses((status = 200, description = "OK", body = Vec<UndoEntry>)),
 ))]
 pub(super) async fn list_undoable(call: Call) -> Result<Response> {
-    let entries = entries(&call).await?.into_iter().map(|it| UndoEntry {
-        id: id_of(&it),
-        cause: match it.cause {
+    let entries = entries(&call).await?.into_iter().map(|entry| UndoEntry {
+        id: id_of(&entry),
+        cause: match entry.cause {
             Cause::Deletion => UndoCause::Deletion,
             Cause::LoweredRetention => UndoCause::LoweredRetention,
             Cause::LoweredRetentionOfCompacted => UndoCause::LoweredRetentionOfCompacted,
         },
-        topic: it.topic,
-        since_ms: it.since_ms,
-        until_ms: it.until_ms,
-        records: it
-            .offsets
-            .map(|all| all.iter().map(|it| (it.end - it.start).max(0)).sum()),
+        topic: entry.topic,
+        since_ms: entry.since_ms,
+        until_ms: entry.until_ms,
+        records: entry.offsets.map(|all| {
+            all.iter()
+                .map(|range| (range.end - range.start).max(0))
+                .sum()
+        }),
     });
     Ok(json(&Vec::from_iter(entries)))
 }
@@ -44,7 +46,7 @@ pub(super) async fn undo_change(call: Call) -> Result<Response> {
     let entry = entries(&call)
         .await?
         .into_iter()
-        .find(|it| id_of(it) == request.id);
+        .find(|entry| id_of(entry) == request.id);
     let entry = entry.ok_or_else(|| {
         ErrorKind::NotFound
             .with("no such change can be undone: its records may be restored or purged")
@@ -87,7 +89,7 @@ async fn entries(call: &Call) -> Result<Vec<Undoable>> {
         return Ok(Vec::new());
     }
     let mut entries = send(call, ListUndo(None)).await?;
-    entries.retain(|it| !it.is_purging);
+    entries.retain(|entry| !entry.is_purging);
     Ok(entries)
 }
 

@@ -48,9 +48,10 @@ impl strandline_client::Client for Client {
             return Err(Error::Unsupported(api.name));
         }
         let frame = encode_request(*range.end(), 0, CLIENT_ID, request);
-        let frame = frame.map_err(|it| Error::Refused(it.to_string()))?;
+        let frame = frame.map_err(|error| Error::Refused(error.to_string()))?;
         let response = Box::pin(self.execute(self.find(to)?, frame.slice(4..))).await?;
-        decode_response::<R>(*range.end(), response).map_err(|it| Error::MaybeDone(it.to_string()))
+        decode_response::<R>(*range.end(), response)
+            .map_err(|error| Error::MaybeDone(error.to_string()))
     }
 
     async fn leaders(&self, name: &str) -> Result<Arc<[i32]>> {
@@ -58,7 +59,9 @@ impl strandline_client::Client for Client {
         let topic = image.topics().by_name(name);
         let topic = topic.ok_or_else(|| Error::Missing(format!("topic {name}")))?;
         let each = topic.partitions().iter();
-        Ok(each.map(|it| it.leader.map_or(-1, |id| id.0)).collect())
+        Ok(each
+            .map(|partition| partition.leader.map_or(-1, |id| id.0))
+            .collect())
     }
 }
 
@@ -74,7 +77,9 @@ impl Client {
                 let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
                 let topic = topic.ok_or_else(|| Error::Missing(title.clone()))?;
                 let index = partition_for_key(name, topic.partitions().len() as i32);
-                let leader = topic.partition(index).and_then(|it| it.leader);
+                let leader = topic
+                    .partition(index)
+                    .and_then(|partition| partition.leader);
                 leader.ok_or_else(|| Error::Unavailable(format!("{title} has no coordinator")))
             }
         }

@@ -44,7 +44,10 @@ impl Partitions {
     }
 
     pub(crate) fn leader(&self, index: i32) -> Result<BrokerId> {
-        let leader = self.current()?.partition(index).and_then(|it| it.leader);
+        let leader = self
+            .current()?
+            .partition(index)
+            .and_then(|partition| partition.leader);
         leader.ok_or_else(|| unavailable(format!("{} has no leader", self.title(index))))
     }
 
@@ -55,12 +58,12 @@ impl Partitions {
     /// Parses a list such as `0,2`, and sorts it. No list means all partitions.
     pub(crate) fn choose(&self, list: Option<&str>) -> Result<Vec<i32>> {
         let all = 0..self.topic.partitions().len() as i32;
-        let Some(list) = list.filter(|it| !it.is_empty()) else {
+        let Some(list) = list.filter(|list| !list.is_empty()) else {
             return Ok(all.collect());
         };
         let chosen: Option<Vec<i32>> = list
             .split(',')
-            .map(|it| it.trim().parse().ok().filter(|it| all.contains(it)))
+            .map(|text| text.trim().parse().ok().filter(|index| all.contains(index)))
             .collect();
         let chosen = chosen.ok_or_else(|| {
             ErrorKind::Invalid.with(format!(
@@ -68,7 +71,7 @@ impl Partitions {
                 all.end - 1
             ))
         })?;
-        Ok(all.filter(|it| chosen.contains(it)).collect())
+        Ok(all.filter(|index| chosen.contains(index)).collect())
     }
 
     pub(crate) async fn bounds(&self, indexes: &[i32]) -> Result<Vec<Bounds>> {
@@ -91,10 +94,12 @@ impl Partitions {
         bounds: &[Bounds],
         position: Position,
     ) -> Result<Vec<Offset>> {
-        let indexes = Vec::from_iter(bounds.iter().map(|it| it.index));
+        let indexes = Vec::from_iter(bounds.iter().map(|bounds| bounds.index));
         let found = self.lookup(&indexes).resolve(position).await?;
         let each = found.into_values().zip(bounds);
-        Ok(each.map(|(at, it)| at.clamp(it.start, it.end)).collect())
+        Ok(each
+            .map(|(at, bounds)| at.clamp(bounds.start, bounds.end))
+            .collect())
     }
 
     /// Returns one offset for each of the sorted indexes, or -1 if no record has reached the timestamp.
@@ -121,7 +126,10 @@ impl Partitions {
     ) -> Result<Vec<PartitionData>> {
         let name = self.topic.name().as_str();
         let id = self.current()?.id();
-        let wanted = from.iter().map(|it| (name, id, it.0, -1, it.1)).collect();
+        let wanted = from
+            .iter()
+            .map(|place| (name, id, place.0, -1, place.1))
+            .collect();
         let limits = FetchLimits {
             wait_ms,
             partition_bytes: max_bytes,
@@ -136,7 +144,7 @@ impl Partitions {
         Ok(response
             .responses
             .into_iter()
-            .flat_map(|it| it.partitions)
+            .flat_map(|topic| topic.partitions)
             .collect())
     }
 }

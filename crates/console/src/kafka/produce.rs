@@ -60,8 +60,9 @@ async fn attempt(
     codec: Compression,
 ) -> strandline_client::Result<Offset> {
     let built = tokio::task::spawn_blocking(move || batch(&record, codec)).await;
-    let built = built.map_err(|it| Error::Refused(it.to_string()))?;
-    let records = built.map_err(|it| Error::Refused(format!("cannot encode the record: {it}")))?;
+    let built = built.map_err(|error| Error::Refused(error.to_string()))?;
+    let records =
+        built.map_err(|error| Error::Refused(format!("cannot encode the record: {error}")))?;
     let partition = PartitionProduceData::default()
         .with_index(index)
         .with_records(Some(records));
@@ -72,22 +73,28 @@ async fn attempt(
         .with_acks(ACKS_ALL)
         .with_timeout_ms(TIMEOUT_MS)
         .with_topic_data(vec![topic]);
-    let it = only(only(to.client.send(leader, &request).await?.responses)?.partition_responses)?;
-    let detail = it
+    let response =
+        only(only(to.client.send(leader, &request).await?.responses)?.partition_responses)?;
+    let detail = response
         .record_errors
         .iter()
-        .find_map(|it| it.batch_index_error_message.as_deref());
+        .find_map(|error| error.batch_index_error_message.as_deref());
     check(
         &to.title(index),
-        it.error_code,
-        detail.or(it.error_message.as_deref()),
+        response.error_code,
+        detail.or(response.error_message.as_deref()),
     )?;
-    Ok(it.base_offset)
+    Ok(response.base_offset)
 }
 
 fn batch(record: &Record, codec: Compression) -> std::result::Result<Bytes, BatchError> {
     let mut builder = BatchBuilder::new(codec, TimestampType::CreateTime, 0);
-    let headers = Vec::from_iter(record.headers.iter().map(|it| (&*it.0, it.1.as_deref())));
+    let headers = Vec::from_iter(
+        record
+            .headers
+            .iter()
+            .map(|header| (&*header.0, header.1.as_deref())),
+    );
     builder.append(
         record.timestamp,
         record.key.as_deref(),

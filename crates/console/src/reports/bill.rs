@@ -34,18 +34,21 @@ pub(super) fn measure(node: &Node, uptime: Duration, doubled_bytes: u64) -> Bill
     let traffic = node.backend.zone_traffic();
     let tier = host.replicas.tier();
     let led = host.replicas.led();
-    let prices = tier.map(|it| it.prices().clone()).unwrap_or_default();
+    let prices = tier.map(|tier| tier.prices().clone()).unwrap_or_default();
     let per_month = MONTH.div_duration_f64(uptime.max(MIN_STEADY_PERIOD));
     let crossing = |bytes: u64| bytes as f64 * per_month * prices.zone_byte();
     let verdict = health::verdict(host);
-    let dirs = host.log_dirs.all().iter().map(|it| it.path());
+    let dirs = host.log_dirs.all().iter().map(|dir| dir.path());
     let dirs = dirs.filter(|path| {
         !verdict
             .dirs
             .iter()
-            .any(|it| it.is_hanging && it.path == *path)
+            .any(|dir| dir.is_hanging && dir.path == *path)
     });
-    let table_bytes: u64 = led.iter().map(|it| lag::table_bytes(it)).sum();
+    let table_bytes: u64 = led
+        .iter()
+        .map(|partition| lag::table_bytes(partition))
+        .sum();
     let items = Items {
         tables: table_bytes as f64 * prices.byte_month(),
         disks: strandline_env::provisioned_bytes(dirs) as f64 * prices.disk_byte_month(),
@@ -56,9 +59,9 @@ pub(super) fn measure(node: &Node, uptime: Duration, doubled_bytes: u64) -> Bill
         estimated_producers: crossing(traffic.estimated_producers),
         ..Items::default()
     };
-    let has_direct = led
-        .iter()
-        .any(|it| !it.id.topic.is_internal() && !it.replicates_through_bucket());
+    let has_direct = led.iter().any(|partition| {
+        !partition.id.topic.is_internal() && !partition.replicates_through_bucket()
+    });
     let choices = Choices {
         compression_saving: (!host.config.get().strandline.replication_compression_enable)
             .then_some(traffic.compression_saving),
@@ -73,41 +76,45 @@ pub(super) fn measure(node: &Node, uptime: Duration, doubled_bytes: u64) -> Bill
     }
 }
 
-fn advise(items: &Items, it: Choices) -> Vec<Advice> {
+fn advise(items: &Items, choices: Choices) -> Vec<Advice> {
     const SELECTOR: &str =
         "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector";
     let all = [
         (
             "strandline.replication.compression.enable=true",
             "the cluster",
-            it.compression_saving.map(|share| items.replication * share),
+            choices
+                .compression_saving
+                .map(|share| items.replication * share),
         ),
         (
             "strandline.replication.path=bucket",
             "the busiest topics",
-            it.parcel_fees.map(|fees| items.replication - fees),
+            choices.parcel_fees.map(|fees| items.replication - fees),
         ),
         (
             SELECTOR,
             "the brokers, and client.rack on the consumers",
-            (!it.selects_replicas).then_some(items.consumers + items.estimated_consumers),
+            (!choices.selects_replicas).then_some(items.consumers + items.estimated_consumers),
         ),
         (
             "client.rack",
             "the consumers",
-            it.selects_replicas.then_some(items.estimated_consumers),
+            choices
+                .selects_replicas
+                .then_some(items.estimated_consumers),
         ),
         (
             "local.retention.ms=600000",
             "the largest topics, and then use smaller disks",
-            Some(it.doubled),
+            Some(choices.doubled),
         ),
     ];
     let advice = all.into_iter().filter_map(|(setting, place, saving)| {
         Some(Advice {
             setting: setting.to_owned(),
             place: place.to_owned(),
-            saving: saving.filter(|it| *it > 0.0)?,
+            saving: saving.filter(|saving| *saving > 0.0)?,
         })
     });
     advice.collect()
@@ -124,11 +131,11 @@ pub(super) fn sum<'a>(reports: impl Iterator<Item = &'a Usage>, prices: &Prices)
             items.bucket += topic.storage.bucket_bytes as f64 * prices.byte_month();
             items.requests += topic.fees;
         }
-        for it in &usage.bill.advice {
+        for part in &usage.bill.advice {
             let known = advice
-                .entry(&it.setting)
-                .and_modify(|sum| sum.saving += it.saving);
-            known.or_insert_with(|| it.clone());
+                .entry(&part.setting)
+                .and_modify(|sum| sum.saving += part.saving);
+            known.or_insert_with(|| part.clone());
         }
     }
     let best = advice
@@ -136,7 +143,7 @@ pub(super) fn sum<'a>(reports: impl Iterator<Item = &'a Usage>, prices: &Prices)
         .max_by(|a, b| a.saving.total_cmp(&b.saving));
     Bill {
         total: items.total(),
-        advice: best.filter(|it| it.saving >= MIN_SAVING),
+        advice: best.filter(|advice| advice.saving >= MIN_SAVING),
         items,
     }
 }

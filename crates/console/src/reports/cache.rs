@@ -44,7 +44,7 @@ impl<T: Send + Sync + 'static> Cache<T> {
             .last
             .lock()
             .clone()
-            .filter(|it| self.clock.since(it.1) < MAX_AGE);
+            .filter(|cached| self.clock.since(cached.1) < MAX_AGE);
         if let Some((value, at, took)) = &last
             && self.clock.since(*at) < MAX_REUSE.min(*took * REUSE_FACTOR)
         {
@@ -66,7 +66,11 @@ impl<T: Send + Sync + 'static> Cache<T> {
             None => MAX_AGE,
         };
         drop(self.clock.timeout(wait, self.computing.lock()).await);
-        let value = self.last.lock().as_ref().map(|it| Arc::clone(&it.0));
+        let value = self
+            .last
+            .lock()
+            .as_ref()
+            .map(|cached| Arc::clone(&cached.0));
         value.ok_or_else(|| unavailable("the brokers have not reported yet"))
     }
 }

@@ -60,9 +60,10 @@ impl Extents {
         let offsets = partition.log.offsets();
         let mut bucket = Vec::new();
         let mut disk = Vec::new();
-        let readable = |it: Extent| {
-            it.within(offsets.log_start..Offset::MAX)
-                .filter(|_| it.bytes > 0)
+        let readable = |extent: Extent| {
+            extent
+                .within(offsets.log_start..Offset::MAX)
+                .filter(|_| extent.bytes > 0)
         };
         match partition
             .chain()
@@ -71,20 +72,20 @@ impl Extents {
         {
             Some(remote) => {
                 let view = remote.view();
-                for it in view.manifest().sealed.iter() {
+                for list in view.manifest().sealed.iter() {
                     bucket.extend(readable(Extent::new(
-                        it.base_offset..it.last_offset + 1,
-                        it.min_timestamp,
-                        it.max_timestamp,
-                        it.log_bytes,
+                        list.base_offset..list.last_offset + 1,
+                        list.min_timestamp,
+                        list.max_timestamp,
+                        list.log_bytes,
                     )));
                 }
-                for it in view.manifest().inline.iter() {
+                for segment in view.manifest().inline.iter() {
                     bucket.extend(readable(Extent::new(
-                        it.base_offset..it.last_offset + 1,
-                        it.min_timestamp,
-                        it.retention_timestamp(),
-                        it.log_bytes,
+                        segment.base_offset..segment.last_offset + 1,
+                        segment.min_timestamp,
+                        segment.retention_timestamp(),
+                        segment.log_bytes,
                     )));
                 }
             }
@@ -92,58 +93,60 @@ impl Extents {
             None => {}
         }
         let mut start = offsets.local_log_start;
-        for it in partition.log.segments().statuses() {
+        for segment in partition.log.segments().statuses() {
             // After a restart, the log knows only the newest timestamp of a segment's first batch.
-            let copy = bucket.binary_search_by_key(&start, |it| it.offsets.start);
-            let first_ms = copy.map_or(it.first_timestamp, |at| bucket[at].span.from_ms);
+            let copy = bucket.binary_search_by_key(&start, |extent| extent.offsets.start);
+            let first_ms = copy.map_or(segment.first_timestamp, |at| bucket[at].span.from_ms);
             disk.extend(readable(Extent::new(
-                start..it.next_offset,
+                start..segment.next_offset,
                 first_ms,
-                it.largest_timestamp,
-                it.bytes,
+                segment.largest_timestamp,
+                segment.bytes,
             )));
-            start = start.max(it.next_offset);
+            start = start.max(segment.next_offset);
         }
         Some(Self { bucket, disk })
     }
 
     pub(crate) fn bucket_end(&self) -> Option<Offset> {
-        self.bucket.last().map(|it| it.offsets.end)
+        self.bucket.last().map(|extent| extent.offsets.end)
     }
 
     pub(crate) fn only_in_bucket(&self) -> impl Iterator<Item = Extent> {
         self.bucket
             .iter()
-            .filter_map(|it| it.within(0..self.disk_start()))
+            .filter_map(|extent| extent.within(0..self.disk_start()))
     }
 
     pub(crate) fn only_on_disk(&self) -> impl Iterator<Item = Extent> {
         self.disk
             .iter()
-            .filter_map(|it| it.within(self.bucket_end().unwrap_or(0)..Offset::MAX))
+            .filter_map(|extent| extent.within(self.bucket_end().unwrap_or(0)..Offset::MAX))
     }
 
     pub(crate) fn add_to(&self, bins: &mut [Bin]) {
         let both = self
             .bucket
             .iter()
-            .filter_map(|it| it.within(self.disk_start()..Offset::MAX));
-        both.for_each(|it| spread(&it, bins, |bin| &mut bin.both_bytes));
+            .filter_map(|extent| extent.within(self.disk_start()..Offset::MAX));
+        both.for_each(|extent| spread(&extent, bins, |bin| &mut bin.both_bytes));
         self.only_in_bucket()
-            .for_each(|it| spread(&it, bins, |bin| &mut bin.only_bucket_bytes));
+            .for_each(|extent| spread(&extent, bins, |bin| &mut bin.only_bucket_bytes));
         self.only_on_disk()
-            .for_each(|it| spread(&it, bins, |bin| &mut bin.only_disk_bytes));
+            .for_each(|extent| spread(&extent, bins, |bin| &mut bin.only_disk_bytes));
     }
 
     fn disk_start(&self) -> Offset {
-        self.disk.first().map_or(Offset::MAX, |it| it.offsets.start)
+        self.disk
+            .first()
+            .map_or(Offset::MAX, |extent| extent.offsets.start)
     }
 }
 
 pub(crate) fn span_of(extents: &[Extent]) -> Option<Span> {
     extents
         .iter()
-        .fold(None, |all, it| Span::union(all, Some(it.span)))
+        .fold(None, |all, extent| Span::union(all, Some(extent.span)))
 }
 
 /// Returns empty bins that cover the span.
@@ -183,11 +186,11 @@ mod tests {
     use super::*;
 
     fn sums(bins: &[Bin]) -> [u64; 3] {
-        bins.iter().fold([0; 3], |[a, b, c], it| {
+        bins.iter().fold([0; 3], |[a, b, c], bin| {
             [
-                a + it.only_bucket_bytes,
-                b + it.both_bytes,
-                c + it.only_disk_bytes,
+                a + bin.only_bucket_bytes,
+                b + bin.both_bytes,
+                c + bin.only_disk_bytes,
             ]
         })
     }

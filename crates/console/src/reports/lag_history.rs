@@ -26,29 +26,36 @@ type Point = (u64, [f32; 2]);
 impl LagHistory {
     pub(crate) fn record(&mut self, groups: &[GroupLag], now_ms: i64) {
         self.samples
-            .retain(|it| (0..MAX_AGE_MS).contains(&(now_ms - it.0)));
+            .retain(|sample| (0..MAX_AGE_MS).contains(&(now_ms - sample.0)));
         if self
             .samples
             .last()
-            .is_some_and(|it| now_ms - it.0 < MIN_GAP_MS)
+            .is_some_and(|sample| now_ms - sample.0 < MIN_GAP_MS)
         {
             return;
         }
         let mut points = Vec::from_iter(groups.iter().map(|group| {
-            let (lag, lag_ms) = TopicLag::total(group.topics.iter().map(|it| (it.lag, it.lag_ms)));
+            let (lag, lag_ms) =
+                TopicLag::total(group.topics.iter().map(|topic| (topic.lag, topic.lag_ms)));
             (
                 self.names.hash_one(&*group.name),
-                [lag, lag_ms].map(|it| it.unwrap_or(-1) as f32),
+                [lag, lag_ms].map(|lag| lag.unwrap_or(-1) as f32),
             )
         }));
-        points.sort_unstable_by_key(|it| it.0);
+        points.sort_unstable_by_key(|point| point.0);
         self.samples.push((now_ms, points));
         while self.samples.len() > MAX_SAMPLES
-            || self.samples.iter().map(|it| it.1.len()).sum::<usize>() > MAX_POINTS
+            || self
+                .samples
+                .iter()
+                .map(|sample| sample.1.len())
+                .sum::<usize>()
+                > MAX_POINTS
         {
             let at_ms = |index: usize| self.samples[index].0;
-            let gap_per_age =
-                |&it: &usize| (at_ms(it + 1) - at_ms(it - 1)) * 10_000 / (now_ms - at_ms(it - 1));
+            let gap_per_age = |&index: &usize| {
+                (at_ms(index + 1) - at_ms(index - 1)) * 10_000 / (now_ms - at_ms(index - 1))
+            };
             let densest = (1..self.samples.len() - 1).min_by_key(gap_per_age);
             self.samples.remove(densest.unwrap_or(0));
         }
@@ -57,8 +64,10 @@ impl LagHistory {
     pub(crate) fn of(&self, group: &str) -> Vec<LagSample> {
         let hash = self.names.hash_one(group);
         let each = self.samples.iter().filter_map(|(at_ms, points)| {
-            let found = points.binary_search_by_key(&hash, |it| it.0).ok()?;
-            let [lag, lag_ms] = points[found].1.map(|it| (it >= 0.0).then_some(it as i64));
+            let found = points.binary_search_by_key(&hash, |point| point.0).ok()?;
+            let [lag, lag_ms] = points[found]
+                .1
+                .map(|lag| (lag >= 0.0).then_some(lag as i64));
             Some(LagSample {
                 at_ms: *at_ms,
                 lag,
@@ -74,8 +83,8 @@ pub(crate) fn catch_up_ms(history: &[LagSample]) -> Option<i64> {
     let last = history.last()?;
     let recent = history
         .iter()
-        .filter(|it| last.at_ms - it.at_ms <= RATE_WINDOW_MS);
-    let peak = recent.max_by_key(|it| it.lag.map(|lag| lag as f32 as i64))?;
+        .filter(|sample| last.at_ms - sample.at_ms <= RATE_WINDOW_MS);
+    let peak = recent.max_by_key(|sample| sample.lag.map(|lag| lag as f32 as i64))?;
     let left = last.lag? as f64;
     let read = (peak.lag? - last.lag?) as f64;
     (left > 0.0 && read > 0.0).then(|| (left / read * (last.at_ms - peak.at_ms) as f64) as i64)
@@ -103,8 +112,8 @@ mod tests {
     #[test]
     fn thinning_keeps_a_day_and_the_recent_detail() {
         let mut history = LagHistory::default();
-        (0..8000).for_each(|it| history.record(&[group(0, it)], it * 15_000));
-        let lags = Vec::from_iter(history.of("0").iter().map(|it| it.lag.unwrap()));
+        (0..8000).for_each(|step| history.record(&[group(0, step)], step * 15_000));
+        let lags = Vec::from_iter(history.of("0").iter().map(|sample| sample.lag.unwrap()));
         assert!(lags.len() <= MAX_SAMPLES && lags.ends_with(&[7997, 7998, 7999]));
         assert!((2240..2600).contains(&lags[0]), "{lags:?}");
         assert!(history.of("1").is_empty());
@@ -113,8 +122,8 @@ mod tests {
     #[test]
     fn many_groups_get_fewer_samples() {
         let mut history = LagHistory::default();
-        let groups = Vec::from_iter((0..100_000).map(|it| group(it, 1)));
-        (0..7).for_each(|it| history.record(&groups, it * 15_000));
+        let groups = Vec::from_iter((0..100_000).map(|number| group(number, 1)));
+        (0..7).for_each(|step| history.record(&groups, step * 15_000));
         assert_eq!(history.of("7").len(), 5);
     }
 

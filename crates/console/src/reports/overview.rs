@@ -69,8 +69,8 @@ impl Overview {
         let compute = Box::pin(async move {
             let answers = reporter.ask_all::<Usage>(&Question::Usage(only)).await;
             let tier = reporter.node.host.replicas.tier();
-            let prices = tier.map(|it| it.prices().clone()).unwrap_or_default();
-            let reports = answers.each.iter().map(|it| &it.1);
+            let prices = tier.map(|tier| tier.prices().clone()).unwrap_or_default();
+            let reports = answers.each.iter().map(|answer| &answer.1);
             let bill = only.is_none().then(|| bill::sum(reports, &prices));
             sum(answers, bill)
         });
@@ -86,10 +86,13 @@ impl Overview {
         let compute = async move {
             let Answers::<Vec<GroupLag>> { each, freshness } =
                 reporter.ask_all(&Question::Groups).await;
-            let all = Vec::from_iter(each.into_iter().flat_map(|it| it.1));
+            let all = Vec::from_iter(each.into_iter().flat_map(|answer| answer.1));
             history.lock().record(&all, freshness.as_of_ms);
             Groups {
-                by_name: all.into_iter().map(|it| (it.name.clone(), it)).collect(),
+                by_name: all
+                    .into_iter()
+                    .map(|group| (group.name.clone(), group))
+                    .collect(),
                 freshness,
             }
         };
@@ -101,12 +104,12 @@ fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
     let mut topics = HashMap::<TopicId, TopicUsage>::new();
     let mut rest = Usage::default();
     for (_, usage) in answers.each {
-        for (id, it) in usage.topics {
+        for (id, part) in usage.topics {
             let topic = topics.entry(id).or_default();
-            topic.partitions += it.partitions;
-            topic.storage.add(&it.storage);
-            topic.fees += it.fees;
-            topic.read_fees += it.read_fees;
+            topic.partitions += part.partitions;
+            topic.storage.add(&part.storage);
+            topic.fees += part.fees;
+            topic.read_fees += part.read_fees;
         }
         rest.partitions.extend(usage.partitions);
         rest.replays.extend(usage.replays);
@@ -124,24 +127,37 @@ fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
 async fn quorum(node: &Node) -> Quorum {
     let state = node.metadata.describe_quorum().await;
     let is_alone = !node.host.config.get().is_in_cluster();
-    let newest = state.voters.iter().filter_map(|it| it.last_entry).max();
-    let mut voters = Vec::from_iter(state.voters.iter().filter(|it| it.votes).map(|it| {
-        let id = it.node_id.unwrap_or(node.id);
-        Voter {
-            id: id.0,
-            lag: newest.zip(it.last_entry).map(|(newest, own)| newest - own),
-            is_responding: id == node.id || it.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE),
-        }
-    }));
-    voters.sort_unstable_by_key(|it| it.id);
+    let newest = state
+        .voters
+        .iter()
+        .filter_map(|voter| voter.last_entry)
+        .max();
+    let mut voters = Vec::from_iter(
+        state
+            .voters
+            .iter()
+            .filter(|voter| voter.votes)
+            .map(|voter| {
+                let id = voter.node_id.unwrap_or(node.id);
+                Voter {
+                    id: id.0,
+                    lag: newest
+                        .zip(voter.last_entry)
+                        .map(|(newest, own)| newest - own),
+                    is_responding: id == node.id
+                        || voter.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE),
+                }
+            }),
+    );
+    voters.sort_unstable_by_key(|voter| voter.id);
     // A follower that cannot reach its leader still names it, and so does a leader without a majority.
-    let has_majority = voters.iter().filter(|it| it.is_responding).count() * 2 > voters.len();
+    let has_majority = voters.iter().filter(|voter| voter.is_responding).count() * 2 > voters.len();
     let leader = state
         .leader
         .or(is_alone.then_some(node.id))
         .filter(|_| has_majority);
     Quorum {
-        leader: leader.map(|it| it.0),
+        leader: leader.map(|id| id.0),
         voters,
     }
 }

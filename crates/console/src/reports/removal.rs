@@ -33,7 +33,7 @@ pub(crate) async fn predict(partition: &Partition, limits: Limits, now_ms: i64) 
             log_start_offset: start,
             retention_ms: limits.retention_ms,
             retention_bytes: limits.retention_bytes,
-            local_unuploaded_bytes: local.iter().map(|it| it.bytes).sum(),
+            local_unuploaded_bytes: local.iter().map(|extent| extent.bytes).sum(),
             without_grace: false,
         };
         start = remote
@@ -51,27 +51,27 @@ pub(crate) async fn predict(partition: &Partition, limits: Limits, now_ms: i64) 
         of_records: count(Offset::MAX),
         ..Removal::default()
     };
-    for it in extents
+    for extent in extents
         .bucket
         .iter()
         .chain(&local)
-        .filter_map(|it| it.within(0..start))
+        .filter_map(|extent| extent.within(0..start))
     {
-        removal.bytes += it.bytes;
-        removal.until_ms = removal.until_ms.max(Some(it.span.to_ms));
+        removal.bytes += extent.bytes;
+        removal.until_ms = removal.until_ms.max(Some(extent.span.to_ms));
     }
     Ok(removal)
 }
 
 /// Returns the end of the local segments that are too old, or exceed the size.
 fn expired_end(segments: &[Extent], limits: Limits, now_ms: i64) -> Offset {
-    let mut later_bytes: u64 = segments.iter().map(|it| it.bytes).sum();
-    let expired = segments.iter().take_while(|it| {
-        later_bytes -= it.bytes;
-        (0..now_ms.saturating_sub(it.span.to_ms)).contains(&limits.retention_ms)
+    let mut later_bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
+    let expired = segments.iter().take_while(|segment| {
+        later_bytes -= segment.bytes;
+        (0..now_ms.saturating_sub(segment.span.to_ms)).contains(&limits.retention_ms)
             || u64::try_from(limits.retention_bytes).is_ok_and(|limit| later_bytes >= limit)
     });
-    expired.last().map_or(0, |it| it.offsets.end)
+    expired.last().map_or(0, |segment| segment.offsets.end)
 }
 
 #[cfg(test)]

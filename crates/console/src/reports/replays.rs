@@ -31,11 +31,11 @@ struct Reads {
 impl Replays {
     /// Counts a read. `reader` has the topic, the principal and the client id.
     pub fn record(&self, reader: [&str; 3], bytes: usize, position_ms: Option<i64>, now_ms: i64) {
-        let key = reader.map(|it| short_name(it).to_owned());
+        let key = reader.map(|name| short_name(name).to_owned());
         let mut all = self.0.lock();
         if all.len() >= MAX_READERS && !all.contains_key(&key) {
-            let oldest = all.values().map(|it| it.last_ms).min();
-            all.retain(|_, it| Some(it.last_ms) != oldest);
+            let oldest = all.values().map(|reader| reader.last_ms).min();
+            all.retain(|_, reader| Some(reader.last_ms) != oldest);
         }
         let own = all.entry(key).or_default();
         if now_ms - own.last_ms > IDLE_MS {
@@ -47,25 +47,27 @@ impl Replays {
         }
         own.recent_bytes = own.recent_bytes * weight(now_ms - own.last_ms) + bytes as f64;
         own.bytes += bytes as u64;
-        (own.last_ms, own.position_ms) = (now_ms, position_ms.or(own.position_ms));
+        own.last_ms = now_ms;
+        own.position_ms = position_ms.or(own.position_ms);
     }
 
     pub(crate) fn list(&self, now_ms: i64) -> Vec<(Replay, u64)> {
         let all = self.0.lock();
-        let each = all.iter().map(|(key, it)| {
+        let each = all.iter().map(|(key, reader)| {
             let [topic, principal, client_id] = key.clone();
-            let seconds = RATE_MS / 1000.0 * (1.0 - weight((now_ms - it.started_ms).max(1000)));
+            let seconds = RATE_MS / 1000.0 * (1.0 - weight((now_ms - reader.started_ms).max(1000)));
             let replay = Replay {
                 topic,
                 principal,
                 client_id,
-                started_ms: it.started_ms,
-                last_read_ms: it.last_ms,
-                bytes: it.bytes,
-                bytes_per_second: (it.recent_bytes * weight(now_ms - it.last_ms) / seconds) as u64,
-                position_ms: it.position_ms,
+                started_ms: reader.started_ms,
+                last_read_ms: reader.last_ms,
+                bytes: reader.bytes,
+                bytes_per_second: (reader.recent_bytes * weight(now_ms - reader.last_ms) / seconds)
+                    as u64,
+                position_ms: reader.position_ms,
             };
-            (replay, it.earlier_bytes + it.bytes)
+            (replay, reader.earlier_bytes + reader.bytes)
         });
         each.collect()
     }
@@ -96,7 +98,9 @@ mod tests {
     #[test]
     fn the_number_of_readers_is_bounded() {
         let replays = Replays::default();
-        (0..1100).for_each(|it| replays.record(["t", "User:a", &it.to_string()], 1, None, it));
+        (0..1100).for_each(|number| {
+            replays.record(["t", "User:a", &number.to_string()], 1, None, number)
+        });
         assert_eq!(replays.list(0).len(), MAX_READERS);
     }
 }

@@ -67,7 +67,7 @@ impl Reporter {
         };
         let mut each = Vec::new();
         for (id, answer) in self.call_all(question).await {
-            match answer.and_then(|it| serde_json::from_slice(&it).map_err(unavailable)) {
+            match answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(unavailable)) {
                 Ok(answer) => each.push((id, answer)),
                 Err(_) => freshness.silent_brokers.push(id.0),
             }
@@ -84,7 +84,7 @@ impl Reporter {
                 .image()
                 .cluster()
                 .unfenced_brokers()
-                .map(|it| it.id),
+                .map(|broker| broker.id),
         );
         join_all(
             ids.into_iter()
@@ -115,7 +115,7 @@ impl Reporter {
         let answer = answer
             .unwrap_or_else(|_| Err(unavailable(format!("broker {broker} does not respond"))));
         answer.inspect_err(
-            |it| tracing::debug!(%broker, error = it.message, "the console lacks a report"),
+            |refusal| tracing::debug!(%broker, error = refusal.message, "the console lacks a report"),
         )
     }
 
@@ -152,7 +152,7 @@ impl Reporter {
                     &self
                         .logins
                         .principal(&secret)
-                        .map(|it| it.name().to_owned()),
+                        .map(|principal| principal.name().to_owned()),
                 );
             }
             Question::SignOut(secret) => {
@@ -174,7 +174,8 @@ fn unread(node: &Node, places: &[(TopicId, i32, Offset)]) -> Vec<(Option<Offset>
     let deadline = clock.after(LOOKUP_TIME);
     let each = places.iter().map(|&(id, index, offset)| {
         let led = node.host.replicas.by_id(id, index).ok();
-        let Some(led) = led.filter(|it| Leader::of(it).is_high_watermark_current()) else {
+        let Some(led) = led.filter(|partition| Leader::of(partition).is_high_watermark_current())
+        else {
             return (None, None);
         };
         let end = led.log.high_watermark();

@@ -18,7 +18,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         let is_hanging = verdict
             .dirs
             .iter()
-            .any(|it| it.is_hanging && it.path == dir.path());
+            .any(|checked| checked.is_hanging && checked.path == dir.path());
         let faults = [
             ("offline", dir.is_offline()),
             ("hanging", is_hanging),
@@ -28,7 +28,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         (
             dir.path(),
             space,
-            faults.iter().find(|it| it.1).map(|it| it.0),
+            faults.iter().find(|fault| fault.1).map(|fault| fault.0),
         )
     });
     let lost = host
@@ -38,12 +38,12 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
     let disks = open.chain(lost).map(|(path, space, fault)| Disk {
         path: path.display().to_string(),
         total_bytes: space.map(|(used, free)| used + free),
-        free_bytes: space.map(|it| it.1),
+        free_bytes: space.map(|space| space.1),
         fault: fault.map(str::to_owned),
     });
     let image = node.metadata.image();
     let now_ms = host.clock.now_ms();
-    let assigned = image.topics().iter().flat_map(|it| it.partitions());
+    let assigned = image.topics().iter().flat_map(|topic| topic.partitions());
     let damage = repair::findings(host);
     let mut status = Status {
         has_refused_tls_files: node.backend.has_refused_tls_files(),
@@ -58,7 +58,9 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         is_store_failing: verdict.has_no_bucket || health::is_store_down(host),
         is_unreachable: verdict.is_unreachable,
         is_metadata_log_hanging: node.metadata.is_log_hanging(),
-        unserved_partitions: assigned.filter(|it| it.leader == Some(node.id)).count(),
+        unserved_partitions: assigned
+            .filter(|partition| partition.leader == Some(node.id))
+            .count(),
         are_dead_letters_failing: node.backend.are_dead_letters_failing(),
         overdue_partitions: 0,
         partitions_to_restore: host.replicas.waiting_for_restore().len(),
@@ -68,7 +70,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         .replicas
         .led()
         .iter()
-        .filter(|it| it.check_online().is_ok())
+        .filter(|partition| partition.check_online().is_ok())
     {
         status.unserved_partitions = status.unserved_partitions.saturating_sub(1);
         if partition.config().remote_storage_enable {

@@ -25,7 +25,7 @@ pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
         .image()
         .topics()
         .by_id(id)
-        .map_or(0, |it| it.partitions().len());
+        .map_or(0, |topic| topic.partitions().len());
     (0..)
         .take(count)
         .filter_map(|index| node.host.replicas.by_id(id, index).ok())
@@ -40,7 +40,11 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
     let mut doubled_bytes = 0;
     for partition in only.map_or_else(|| node.host.replicas.led(), |id| led(node, id)) {
         let (id, index) = partition.identity();
-        let Some(assigned) = image.topics().by_id(id).and_then(|it| it.partition(index)) else {
+        let Some(assigned) = image
+            .topics()
+            .by_id(id)
+            .and_then(|topic| topic.partition(index))
+        else {
             continue;
         };
         let (offsets, storage) = describe(&partition, assigned.replicas.len(), now_ms);
@@ -64,9 +68,10 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
                     usage.shared_fees =
                         fees.total * MONTH.div_duration_f64(uptime.max(MIN_STEADY_PERIOD))
                 }
-                Some(id) if only.is_none_or(|it| it == id) => {
+                Some(id) if only.is_none_or(|wanted| wanted == id) => {
                     let topic = topics.entry(id).or_default();
-                    (topic.fees, topic.read_fees) = (fees.total * per_month, fees.reads);
+                    topic.fees = fees.total * per_month;
+                    topic.read_fees = fees.reads;
                 }
                 Some(_) => {}
             }
@@ -97,8 +102,8 @@ fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Op
         records: (offsets.end - offsets.start).max(0),
         bytes: all
             .only_in_bucket()
-            .map(|it| it.bytes)
-            .chain(all.disk.iter().map(|it| it.bytes))
+            .map(|extent| extent.bytes)
+            .chain(all.disk.iter().map(|extent| extent.bytes))
             .sum(),
         disk_bytes: partition.log.segments().size_in_bytes() * replicas as u64,
         bucket_bytes: tiered_bytes.unwrap_or(0),
@@ -112,7 +117,10 @@ fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Op
 pub(crate) fn timeline(node: &Node, id: TopicId, span: Span) -> (usize, Vec<Bin>) {
     let mut count = 0;
     let mut bins = extents::bins(span);
-    for extents in led(node, id).iter().filter_map(|it| Extents::of(it)) {
+    for extents in led(node, id)
+        .iter()
+        .filter_map(|partition| Extents::of(partition))
+    {
         extents.add_to(&mut bins);
         count += 1;
     }

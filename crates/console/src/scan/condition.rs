@@ -52,16 +52,24 @@ pub(crate) fn parse(mut rest: &str) -> Result<Vec<Condition>, String> {
     let mut all = Vec::new();
     loop {
         let path = path(rest)?;
-        let comparison = match OPERATORS.iter().find(|it| skip(rest, it.0)) {
-            Some(it) => Some((it.1, word(rest, "=<>~", "a value")?)),
+        let comparison = match OPERATORS.iter().find(|operator| skip(rest, operator.0)) {
+            Some(operator) => Some((operator.1, word(rest, "=<>~", "a value")?)),
             None => None,
         };
         all.push(Condition { path, comparison });
-        if all.iter().map(|it| it.path.len()).sum::<usize>() > MAX_STEPS {
+        if all
+            .iter()
+            .map(|condition| condition.path.len())
+            .sum::<usize>()
+            > MAX_STEPS
+        {
             return Err(format!("has more than {MAX_STEPS} names and indexes"));
         } else if rest.trim().is_empty() {
             return Ok(all);
-        } else if !["and ", "AND ", "&&"].iter().any(|it| skip(rest, it)) {
+        } else if !["and ", "AND ", "&&"]
+            .iter()
+            .any(|conjunction| skip(rest, conjunction))
+        {
             return Err(expected(
                 "an operator, 'and', or quotes around a text with spaces",
                 rest,
@@ -79,7 +87,7 @@ impl Condition {
 
     fn holds_at(&self, json: &str, path: &[Step]) -> bool {
         if let Some((step, rest)) = path.split_first() {
-            let child = Child(step, &|it| self.holds_at(it.get(), rest));
+            let child = Child(step, &|value| self.holds_at(value.get(), rest));
             return serde_json::Deserializer::from_str(json)
                 .deserialize_any(child)
                 .unwrap_or(false);
@@ -90,10 +98,12 @@ impl Condition {
         let string = serde_json::from_str::<String>(json).ok();
         let found = string.as_deref().unwrap_or(json);
         let order = match wanted.is_quoted {
-            true => string.as_ref().map(|it| it.cmp(&wanted.text)),
+            true => string.as_ref().map(|string| string.cmp(&wanted.text)),
             // Decimals and 64-bit numbers often travel as strings.
             false if number(&wanted.text).is_some() => compare_numbers(found, &wanted.text),
-            false => Some(found.cmp(&wanted.text)).filter(|it| it.is_eq() || string.is_some()),
+            false => {
+                Some(found.cmp(&wanted.text)).filter(|order| order.is_eq() || string.is_some())
+            }
         };
         match operator {
             Operator::Order(accepts) => order.is_some_and(accepts),
@@ -127,7 +137,7 @@ impl<'de> Visitor<'de> for Child<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<bool, A::Error> {
         let mut holds = false;
         while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
-            holds |= matches!(self.0, Step::Field(it) if *it == name) && self.1(value);
+            holds |= matches!(self.0, Step::Field(field) if *field == name) && self.1(value);
         }
         Ok(holds)
     }
@@ -136,7 +146,7 @@ impl<'de> Visitor<'de> for Child<'_> {
         let mut holds = false;
         let mut index = 0;
         while let Some(value) = list.next_element::<&RawValue>()? {
-            holds |= matches!(self.0, Step::Element(it) if it.is_none_or(|it| it == index))
+            holds |= matches!(self.0, Step::Element(element) if element.is_none_or(|wanted| wanted == index))
                 && self.1(value);
             index += 1;
         }
@@ -153,10 +163,10 @@ fn path(rest: &mut &str) -> Result<Vec<Step>, String> {
             steps.push(Step::Element(None));
         } else if skip(rest, "[") {
             let wrong = expected("an index or * and then ]", rest);
-            let it = word(rest, "]", "an index")?;
+            let subscript = word(rest, "]", "an index")?;
             let is_closed = skip(rest, "]");
-            steps.push(match it.text.parse() {
-                _ if is_closed && it.is_quoted => Step::Field(it.text),
+            steps.push(match subscript.text.parse() {
+                _ if is_closed && subscript.is_quoted => Step::Field(subscript.text),
                 Ok(index) if is_closed => Step::Element(Some(index)),
                 _ => return Err(wrong),
             });
@@ -182,10 +192,11 @@ fn word(rest: &mut &str, ends: &str, what: &str) -> Result<Word, String> {
         let text = inner.split_once('\'').ok_or_else(unclosed)?.0;
         (text.to_owned(), text.len() + 2)
     } else {
-        let mut words = all.split(|it: char| it.is_whitespace() || ends.contains(it));
+        let mut words =
+            all.split(|character: char| character.is_whitespace() || ends.contains(character));
         let text = words
             .next()
-            .filter(|it| !it.is_empty())
+            .filter(|word| !word.is_empty())
             .ok_or_else(|| expected(what, all))?;
         (text.to_owned(), text.len())
     };
@@ -199,7 +210,7 @@ fn word(rest: &mut &str, ends: &str, what: &str) -> Result<Word, String> {
 fn skip(rest: &mut &str, prefix: &str) -> bool {
     rest.trim_start()
         .strip_prefix(prefix)
-        .map(|it| *rest = it)
+        .map(|after| *rest = after)
         .is_some()
 }
 
@@ -221,7 +232,7 @@ mod tests {
         parse(text)
             .unwrap()
             .iter()
-            .all(|it| it.holds(document.as_bytes()))
+            .all(|condition| condition.holds(document.as_bytes()))
     }
 
     #[test]
@@ -266,8 +277,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn no_text_causes_a_panic(text in r#"[aö1 .$*=<~'"\\\[\]]{0,12}"#) {
-            for it in parse(&text).unwrap_or_default() {
-                it.holds(ORDER.as_bytes());
+            for condition in parse(&text).unwrap_or_default() {
+                condition.holds(ORDER.as_bytes());
             }
         }
     }

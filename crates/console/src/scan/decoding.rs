@@ -39,7 +39,7 @@ impl Decoding {
             self.outage
                 .as_ref()
                 .filter(|_| Frame::of(record, part).is_some())
-                .map(|it| Err(Undecodable::new(it)))
+                .map(|outage| Err(Undecodable::new(outage)))
         })
     }
 }

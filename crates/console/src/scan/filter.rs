@@ -20,24 +20,24 @@ pub(crate) struct Filter {
 impl Filter {
     pub(crate) fn of(query: &ScanQuery) -> Result<Option<Self>> {
         for (name, text) in [("filter", &query.filter), ("where", &query.conditions)] {
-            if text.as_ref().is_some_and(|it| it.len() > MAX_BYTES) {
+            if text.as_ref().is_some_and(|text| text.len() > MAX_BYTES) {
                 return Err(
                     ErrorKind::OverLimit.with(format!("{name} has more than {MAX_BYTES} bytes"))
                 );
             }
         }
-        let text = query.filter.as_deref().filter(|it| !it.is_empty());
+        let text = query.filter.as_deref().filter(|text| !text.is_empty());
         let conditions = query
             .conditions
             .as_deref()
-            .filter(|it| !it.trim().is_empty());
+            .filter(|text| !text.trim().is_empty());
         if text.or(conditions).is_none() {
             return Ok(None);
         }
         let conditions = conditions.map_or(Ok(Vec::new()), condition::parse);
         Ok(Some(Self {
             pattern: text
-                .map(|it| Self::pattern(it, query.regex == Some(true)))
+                .map(|text| Self::pattern(text, query.regex == Some(true)))
                 .transpose()?,
             conditions: conditions.map_err(|why| {
                 ErrorKind::Invalid.with(format!("the JSON condition (where) {why}"))
@@ -73,7 +73,7 @@ impl Filter {
     pub(crate) fn matches(&self, record: &Record, texts: &Texts) -> bool {
         let [key, value] = texts
             .each_ref()
-            .map(|it| it.as_ref()?.as_ref().ok().map(String::as_bytes));
+            .map(|text| text.as_ref()?.as_ref().ok().map(String::as_bytes));
         let document = match self.field {
             Field::Key => key.or(record.key.as_deref()),
             _ => value.or(record.value.as_deref()),
@@ -81,7 +81,7 @@ impl Filter {
         if !self
             .conditions
             .iter()
-            .all(|it| it.holds(document.unwrap_or_default()))
+            .all(|condition| condition.holds(document.unwrap_or_default()))
         {
             return false;
         }
@@ -90,7 +90,7 @@ impl Filter {
         };
         let has = |field, bytes: Option<&[u8]>| {
             [Field::Any, field].contains(&self.field)
-                && bytes.is_some_and(|it| pattern.is_match(it))
+                && bytes.is_some_and(|bytes| pattern.is_match(bytes))
         };
         has(Field::Key, key)
             || has(Field::Value, value)

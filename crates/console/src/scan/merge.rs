@@ -60,18 +60,18 @@ impl Merge {
             .filter(|_| self.pending.len() == self.wanted);
         let useful = self
             .open()
-            .filter(|it| self.wanted > 0 && last.is_none_or(|last| it.0 < last.0));
+            .filter(|lane| self.wanted > 0 && last.is_none_or(|last| lane.0 < last.0));
         let mut useful = Vec::from_iter(useful);
         useful.sort_unstable();
         useful
             .iter()
             .take(count)
-            .map(|it| (it.1, self.lanes[it.1].unread.clone()))
+            .map(|lane| (lane.1, self.lanes[lane.1].unread.clone()))
             .collect()
     }
 
     pub(crate) fn add(&mut self, at: usize, step: Step) {
-        let rank = |it: i64| if self.is_backward { !it } else { it };
+        let rank = |number: i64| if self.is_backward { !number } else { number };
         let lane = &mut self.lanes[at];
         for message in step.matches {
             lane.rank = lane.rank.max(rank(message.timestamp));
@@ -85,7 +85,7 @@ impl Merge {
         {
             let dropped = &mut self.lanes[key.1].dropped;
             *dropped = dropped
-                .filter(|it| rank(*it) < key.2)
+                .filter(|offset| rank(*offset) < key.2)
                 .or(Some(message.offset));
         }
     }
@@ -93,11 +93,11 @@ impl Merge {
     /// Returns the next message if no unread one can precede it, or if the scan has ended.
     pub(crate) fn take(&mut self, has_ended: bool) -> Option<Message> {
         let rank = self.pending.keys().next()?.0;
-        if !has_ended && self.open().any(|it| it.0 < rank) {
+        if !has_ended && self.open().any(|lane| lane.0 < rank) {
             return None;
         }
         self.wanted -= 1;
-        self.pending.pop_first().map(|it| it.1)
+        self.pending.pop_first().map(|entry| entry.1)
     }
 
     /// Returns what a later scan must read, after all messages were taken.
@@ -122,8 +122,8 @@ impl Merge {
     fn open(&self) -> impl Iterator<Item = (i64, usize)> {
         let lanes = self.lanes.iter().enumerate();
         lanes
-            .filter(|it| !it.1.unread.offsets.is_empty())
-            .map(|(at, it)| (it.rank, at))
+            .filter(|entry| !entry.1.unread.offsets.is_empty())
+            .map(|(at, lane)| (lane.rank, at))
     }
 }
 
@@ -174,13 +174,13 @@ mod tests {
         is_backward: bool,
         max_rounds: usize,
     ) -> Vec<Message> {
-        let mut parts = Vec::from_iter((0..).zip(logs).map(|(index, it)| Part {
+        let mut parts = Vec::from_iter((0..).zip(logs).map(|(index, log)| Part {
             index,
-            offsets: 0..it.len() as i64,
+            offsets: 0..log.len() as i64,
             disk_start: 0,
         }));
         let mut seen = Vec::new();
-        while parts.iter().any(|it| !it.offsets.is_empty()) {
+        while parts.iter().any(|part| !part.offsets.is_empty()) {
             let mut merge = Merge::new(parts, limit, is_backward);
             for _ in 0..max_rounds {
                 for (at, part) in merge.next_lanes(3) {
@@ -206,12 +206,12 @@ mod tests {
         ) {
             let seen = all_pages(&logs, limit, count, is_backward, max_rounds);
             for (index, log) in (0..).zip(&logs) {
-                let own = seen.iter().filter(|it| it.partition == index);
-                let expected = (0..).zip(log).filter(|it| it.1.1).map(|it| it.0);
-                prop_assert!(own.map(|it| it.offset).eq(expected));
+                let own = seen.iter().filter(|message| message.partition == index);
+                let expected = (0..).zip(log).filter(|entry| entry.1.1).map(|entry| entry.0);
+                prop_assert!(own.map(|message| message.offset).eq(expected));
             }
-            logs.iter_mut().for_each(|it| it.sort_unstable());
-            prop_assert!(all_pages(&logs, limit, count, is_backward, 100).is_sorted_by_key(|it| it.timestamp));
+            logs.iter_mut().for_each(|log| log.sort_unstable());
+            prop_assert!(all_pages(&logs, limit, count, is_backward, 100).is_sorted_by_key(|message| message.timestamp));
         }
     }
 }

@@ -114,7 +114,7 @@ impl Output {
             .timeout(SEND_TIMEOUT, self.lines.send(item))
             .await;
         sent.ok()
-            .and_then(|it| it.ok())
+            .and_then(|result| result.ok())
             .ok_or_else(|| unavailable("the client has stopped reading"))
     }
 
@@ -154,9 +154,9 @@ impl Stream {
                 items.extend(must_abort.then(|| Err(io::Error::other("the scan was aborted"))));
             }
             // The server sends its buffer while it waits, and drops it at an error.
-            futures::stream::iter(items).then(async |it| {
+            futures::stream::iter(items).then(async |chunk| {
                 tokio::task::yield_now().await;
-                it
+                chunk
             })
         });
         let body = futures::stream::poll_fn(move |cx| lines.poll_recv(cx))
@@ -175,12 +175,12 @@ fn end_line(result: Result<()>, cursor: Option<String>) -> String {
     let reason = match &result {
         Ok(()) if cursor.is_none() => EndReason::Complete,
         Ok(()) => EndReason::Limit,
-        Err(it) if it.error == ErrorKind::OverLimit => EndReason::Stopped,
+        Err(error) if error.error == ErrorKind::OverLimit => EndReason::Stopped,
         Err(_) => EndReason::Failed,
     };
     json_line(&Event::End(End {
         reason,
-        detail: result.err().map(|it| it.message),
+        detail: result.err().map(|error| error.message),
         cursor,
     }))
 }

@@ -30,17 +30,17 @@ pub(crate) fn message(
     let mut key = record
         .key
         .as_ref()
-        .map(|it| part(it, &mut (value_bytes / 4)));
+        .map(|key| part(key, &mut (value_bytes / 4)));
     let mut value = record
         .value
         .as_ref()
-        .map(|it| part(it, &mut { value_bytes }));
+        .map(|value| part(value, &mut { value_bytes }));
     let mut room = value_bytes / 4;
     let headers = Vec::from_iter(record.headers.iter().map_while(|(key, value)| {
         room = room.checked_sub(HEADER_BYTES)?;
         Some(Header {
             key: part(key, &mut room),
-            value: value.as_ref().map(|it| part(it, &mut room)),
+            value: value.as_ref().map(|value| part(value, &mut room)),
         })
     }));
     for ((data, room), text) in [(&mut key, value_bytes / 4), (&mut value, value_bytes)]
@@ -70,12 +70,17 @@ pub(crate) fn message(
 
 /// Estimates a record's size in memory.
 pub(crate) fn size(record: &Record) -> usize {
-    let headers = record
-        .headers
-        .iter()
-        .map(|(key, value)| HEADER_BYTES + key.len() + value.as_ref().map_or(0, |it| it.len()));
+    let headers = record.headers.iter().map(|(key, value)| {
+        HEADER_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len())
+    });
     headers
-        .chain(record.key.iter().chain(&record.value).map(|it| it.len()))
+        .chain(
+            record
+                .key
+                .iter()
+                .chain(&record.value)
+                .map(|bytes| bytes.len()),
+        )
         .sum::<usize>()
         + size_of::<Record>()
 }
@@ -83,7 +88,7 @@ pub(crate) fn size(record: &Record) -> usize {
 fn data(bytes: &[u8], shown: usize) -> Data {
     let text = str::from_utf8(bytes)
         .ok()
-        .map(|it| it[..it.floor_char_boundary(shown)].to_owned());
+        .map(|text| text[..text.floor_char_boundary(shown)].to_owned());
     Data {
         base64: text
             .is_none()

@@ -42,7 +42,7 @@ pub(crate) fn position(name: &str, text: &str, now_ms: i64) -> Result<Position> 
 pub(crate) fn count(parts: &[Part]) -> u64 {
     parts
         .iter()
-        .map(|it| (it.offsets.end - it.offsets.start).max(0) as u64)
+        .map(|part| (part.offsets.end - part.offsets.start).max(0) as u64)
         .fold(0, u64::saturating_add)
 }
 
@@ -56,7 +56,8 @@ impl Selection {
         }
         let mut selection = Self {
             indexes: partitions.choose(query.partitions.as_deref())?,
-            times: from.time_ms().unwrap_or(i64::MIN)..=to.time_ms().map_or(i64::MAX, |it| it - 1),
+            times: from.time_ms().unwrap_or(i64::MIN)
+                ..=to.time_ms().map_or(i64::MAX, |end_ms| end_ms - 1),
             includes_late: query.include_late,
             resumed: None,
             from,
@@ -74,7 +75,7 @@ impl Selection {
             };
             let numbers = cursor.strip_prefix(&format!("{}.", partitions.topic.id()));
             numbers
-                .and_then(|it| selection.resume(it))
+                .and_then(|numbers| selection.resume(numbers))
                 .ok_or_else(invalid)?;
         }
         Ok(selection)
@@ -84,7 +85,7 @@ impl Selection {
     fn resume(&mut self, text: &str) -> Option<()> {
         let numbers: Vec<i64> = text
             .split('.')
-            .map(|it| it.parse().ok())
+            .map(|number| number.parse().ok())
             .collect::<Option<_>>()?;
         let ([first_ms, last_ms], rest) = numbers.split_first_chunk()?;
         let (triples, []) = rest.as_chunks::<3>() else {
@@ -93,7 +94,8 @@ impl Selection {
         let mut known = std::mem::take(&mut self.indexes).into_iter();
         let ranges = self.resumed.insert(Vec::new());
         for &[index, start, end] in triples {
-            self.indexes.push(known.find(|it| i64::from(*it) == index)?);
+            self.indexes
+                .push(known.find(|candidate| i64::from(*candidate) == index)?);
             ranges.push((0..end).contains(&start).then_some(start..end)?);
         }
         self.times = *first_ms..=*last_ms;
@@ -102,10 +104,13 @@ impl Selection {
 
     /// Returns `None` if nothing is left to read.
     pub(crate) fn cursor(&self, partitions: &Partitions, unread: &[Part]) -> Option<String> {
-        let open = unread.iter().filter(|it| !it.offsets.is_empty());
-        let ranges = String::from_iter(
-            open.map(|it| format!(".{}.{}.{}", it.index, it.offsets.start, it.offsets.end)),
-        );
+        let open = unread.iter().filter(|part| !part.offsets.is_empty());
+        let ranges = String::from_iter(open.map(|part| {
+            format!(
+                ".{}.{}.{}",
+                part.index, part.offsets.start, part.offsets.end
+            )
+        }));
         (!ranges.is_empty()).then(|| {
             format!(
                 "{}.{}.{}{ranges}",
@@ -133,29 +138,28 @@ impl Selection {
             high_watermarks = lookup.list(LATEST).await?;
         }
         let bounds = partitions.bounds(&self.indexes).await?;
-        let mut parts = Vec::from_iter(bounds.iter().map(|it| Part {
-            index: it.index,
-            offsets: it.start..it.end,
-            disk_start: it.disk_start,
+        let mut parts = Vec::from_iter(bounds.iter().map(|bounds| Part {
+            index: bounds.index,
+            offsets: bounds.start..bounds.end,
+            disk_start: bounds.disk_start,
         }));
         if let Some(ranges) = &self.resumed {
-            parts
-                .iter_mut()
-                .zip(ranges)
-                .for_each(|(it, range)| it.offsets = range.start..range.end.min(it.offsets.end));
+            parts.iter_mut().zip(ranges).for_each(|(part, range)| {
+                part.offsets = range.start..range.end.min(part.offsets.end)
+            });
             return Ok((parts, Vec::new()));
         }
         let starts = partitions.resolve(&bounds, self.from).await?;
         parts
             .iter_mut()
             .zip(starts)
-            .for_each(|(it, start)| it.offsets.start = start);
+            .for_each(|(part, start)| part.offsets.start = start);
         let ends = partitions.resolve(&bounds, self.to).await?;
         let mut shortened = parts.clone();
         shortened
             .iter_mut()
             .zip(ends)
-            .for_each(|(it, end)| it.offsets.end = end);
+            .for_each(|(part, end)| part.offsets.end = end);
         let later = count(&parts) - count(&shortened);
         let mut notices = self.unreadable(&bounds, &parts, &high_watermarks);
         if self.to.time_ms().is_some() {
@@ -179,22 +183,23 @@ impl Selection {
             Position::Offset(end) => end,
             _ => Offset::MAX,
         };
-        let held = bounds.iter().filter(|it| {
+        let held = bounds.iter().filter(|bounds| {
             high_watermarks
-                .get(&it.index)
-                .is_some_and(|high| it.end < wanted_end.min(*high))
+                .get(&bounds.index)
+                .is_some_and(|high| bounds.end < wanted_end.min(*high))
         });
         let deleted = bounds
             .iter()
             .zip(parts)
-            .filter(|(it, part)| match self.from {
-                Position::Offset(first) => first < it.start,
-                Position::Time(_) => it.start > 0 && part.offsets.start == it.start,
+            .filter(|(bounds, part)| match self.from {
+                Position::Offset(first) => first < bounds.start,
+                Position::Time(_) => bounds.start > 0 && part.offsets.start == bounds.start,
                 Position::Start | Position::End => false,
             });
-        let held = places(held.map(|it| (it.index, it.end))).map(|it| open_transaction(&it));
-        let deleted = places(deleted.map(|(it, _)| (it.index, it.start)))
-            .map(|it| format!("the records before {it} were deleted"));
+        let held = places(held.map(|bounds| (bounds.index, bounds.end)))
+            .map(|places| open_transaction(&places));
+        let deleted = places(deleted.map(|(bounds, _)| (bounds.index, bounds.start)))
+            .map(|places| format!("the records before {places} were deleted"));
         held.into_iter().chain(deleted).collect()
     }
 }

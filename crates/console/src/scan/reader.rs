@@ -87,7 +87,10 @@ impl Reader {
             match attempt.await {
                 Ok(data)
                     if data.error_code != 0
-                        || data.records.as_ref().is_some_and(|it| !it.is_empty()) =>
+                        || data
+                            .records
+                            .as_ref()
+                            .is_some_and(|records| !records.is_empty()) =>
                 {
                     return Ok(data);
                 }
@@ -153,7 +156,7 @@ impl Reader {
             return Box::pin(self.skip_deleted(index, cursor)).await;
         }
         let client = self.partitions.client.clone();
-        let bytes = data.records.as_ref().map_or(0, |it| it.len());
+        let bytes = data.records.as_ref().map_or(0, |records| records.len());
         let turn = Arc::clone(&self.output.console.decoders)
             .acquire_owned()
             .await;
@@ -173,7 +176,7 @@ impl Reader {
                 &mut own,
                 filter.as_deref(),
                 &mut decoding,
-                &mut |it, texts| filled.accept(index, it, texts),
+                &mut |record, texts| filled.accept(index, record, texts),
             );
             // The next fetch waits out the pause.
             client
@@ -244,9 +247,9 @@ fn pass(
             passed.bytes += texts
                 .iter()
                 .flatten()
-                .map(|it| it.as_ref().map_or(UNDECODED_BYTES, String::len))
+                .map(|text| text.as_ref().map_or(UNDECODED_BYTES, String::len))
                 .sum::<usize>();
-            if filter.is_none_or(|it| it.matches(&record, &texts)) {
+            if filter.is_none_or(|filter| filter.matches(&record, &texts)) {
                 accept(record, texts)?;
             }
         }
@@ -266,6 +269,9 @@ fn pass(
     }
     (
         passed,
-        result.map_or_else(|it| it.to_string(), |()| "it is incomplete".to_owned()),
+        result.map_or_else(
+            |error| error.to_string(),
+            |()| "it is incomplete".to_owned(),
+        ),
     )
 }

@@ -82,10 +82,10 @@ impl Search {
         } = &self.reader;
         let lookup = partitions.lookup(&self.selection.indexes);
         let probe = Box::pin(lookup.fill_once(LATEST, &mut Offsets::new())).await;
-        output.progress.lock().waiting = probe.err().map(|it| {
+        output.progress.lock().waiting = probe.err().map(|error| {
             format!(
                 "{}; you can select other partitions",
-                ApiError::from(it).message
+                ApiError::from(error).message
             )
         });
         let (parts, notices) = self.selection.resolve(partitions, 0).await?;
@@ -157,7 +157,8 @@ impl Search {
                     reached_ms: passed.last_ms,
                 });
             }
-            (bytes, reached_ms) = (bytes + passed.bytes, reached_ms.or(passed.first_ms));
+            bytes += passed.bytes;
+            reached_ms = reached_ms.or(passed.first_ms);
         }
         *window = if bytes < WINDOW_BYTES {
             window.saturating_mul(4)
@@ -166,7 +167,8 @@ impl Search {
         };
         unread.end = first;
         if let Some(oldest) = found.messages.front().filter(|_| found.omitted > 0) {
-            (unread.end, reached_ms) = (oldest.offset, None);
+            unread.end = oldest.offset;
+            reached_ms = None;
         }
         Ok(Step {
             unread,
@@ -177,7 +179,7 @@ impl Search {
 
     async fn deliver(&self, merge: &mut Merge, has_ended: bool) -> Result<()> {
         let ready = std::iter::from_fn(|| merge.take(has_ended));
-        let lines = String::from_iter(ready.map(|it| json_line(&Event::Message(it))));
+        let lines = String::from_iter(ready.map(|message| json_line(&Event::Message(message))));
         self.reader.output.write(lines).await
     }
 }

@@ -59,7 +59,7 @@ impl Tail {
         loop {
             self.reader.check_limits()?;
             for (leader, from) in self.idle(&busy)? {
-                busy.extend(from.iter().map(|it| it.0));
+                busy.extend(from.iter().map(|place| place.0));
                 polls.push(async move {
                     if let Err(error) = self.poll(leader, &from).await {
                         // A tail outlasts any outage.
@@ -74,17 +74,24 @@ impl Tail {
         }
     }
 
-    fn idle(&self, busy: &BTreeSet<i32>) -> Result<BTreeMap<Option<BrokerId>, Vec<Place>>> {
+    fn idle(
+        &self,
+        busy: &BTreeSet<i32>,
+    ) -> Result<BTreeMap<Option<BrokerId>, Vec<PartitionPosition>>> {
         let topic = self.reader.partitions.current()?;
         let mut next = self.next.lock();
         if self.has_all {
             let added = next.len()..topic.partitions().len();
-            next.extend(added.map(|it| (it as i32, 0)));
+            next.extend(added.map(|index| (index as i32, 0)));
         }
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
-        for (&index, &offset) in next.iter().filter(|it| !busy.contains(it.0)) {
+        for (&index, &offset) in next.iter().filter(|entry| !busy.contains(entry.0)) {
             by_leader
-                .entry(topic.partition(index).and_then(|it| it.leader))
+                .entry(
+                    topic
+                        .partition(index)
+                        .and_then(|partition| partition.leader),
+                )
                 .or_default()
                 .push((index, offset));
         }
@@ -110,7 +117,7 @@ impl Tail {
         )))
     }
 
-    async fn poll(&self, leader: Option<BrokerId>, from: &[Place]) -> Result<()> {
+    async fn poll(&self, leader: Option<BrokerId>, from: &[PartitionPosition]) -> Result<()> {
         let Reader {
             partitions, output, ..
         } = &self.reader;
@@ -128,12 +135,15 @@ impl Tail {
         {
             lines.extend(
                 self.long_transaction(&data)
-                    .map(|it| json_line(&Event::Notice(it))),
+                    .map(|notice| json_line(&Event::Notice(notice))),
             );
             let index = data.partition_index;
             let checked = self.reader.check(&data);
-            let is_empty =
-                data.error_code == 0 && data.records.as_ref().is_none_or(|it| it.is_empty());
+            let is_empty = data.error_code == 0
+                && data
+                    .records
+                    .as_ref()
+                    .is_none_or(|records| records.is_empty());
             let next = self
                 .next
                 .lock()
@@ -148,7 +158,9 @@ impl Tail {
                 times: i64::MIN..=i64::MAX,
             };
             match self.reader.decode(data, &mut cursor, &mut found).await {
-                Ok(passed) => lines.extend(passed.gap.map(|it| json_line(&Event::Notice(it)))),
+                Ok(passed) => {
+                    lines.extend(passed.gap.map(|notice| json_line(&Event::Notice(notice))))
+                }
                 Err(error) => result = Err(error),
             }
             self.next.lock().insert(index, cursor.next);
@@ -158,7 +170,7 @@ impl Tail {
             found
                 .messages
                 .into_iter()
-                .map(|it| json_line(&Event::Message(it))),
+                .map(|message| json_line(&Event::Message(message))),
         );
         output.write(lines).await?;
         result?;
@@ -169,4 +181,4 @@ impl Tail {
 }
 
 /// A partition and its next offset.
-type Place = (i32, Offset);
+type PartitionPosition = (i32, Offset);

@@ -44,11 +44,11 @@ pub(crate) fn classic_join(
     } else {
         if instance_id.is_some() {
             let member = group.member(&request.member_id, instance_id);
-            member.map_err(|it| it.error)?;
+            member.map_err(|rejection| rejection.error)?;
         }
         request.member_id.as_str().into()
     };
-    admit(group, context, &id, instance_id).map_err(|it| it.error)?;
+    admit(group, context, &id, instance_id).map_err(|rejection| rejection.error)?;
     let has_new_subscription = group.update_member(&id, details, None, context);
     group.update_target(context);
     group.reconcile(&id, Some(&owned), has_new_subscription, context);
@@ -109,7 +109,10 @@ pub(super) fn with_classic(
         ..details
     };
     // G-70: Kafka has the same error for a record that the log rejects as too large.
-    if !details.encode().is_ok_and(|it| it.len() <= MAX_VALUE_BYTES) {
+    if !details
+        .encode()
+        .is_ok_and(|bytes| bytes.len() <= MAX_VALUE_BYTES)
+    {
         return Err(GroupError::UnknownServerError);
     }
     Ok((details, with_ids(subscription.owned, cluster)))
@@ -194,7 +197,9 @@ pub(crate) fn leave(
             ("", Some(holder)) => holder,
             (id, _) => id,
         };
-        let member = group.member(id, instance_id).map_err(|it| it.error);
+        let member = group
+            .member(id, instance_id)
+            .map_err(|rejection| rejection.error);
         member.map(|member| Arc::clone(&member.id))
     };
     let mut ids = Vec::new();
@@ -234,7 +239,9 @@ impl ConsumerGroup {
         instance_id: Option<&str>,
         generation: i32,
     ) -> Result<&Member, GroupError> {
-        let member = self.member(id, instance_id).map_err(|it| it.error)?;
+        let member = self
+            .member(id, instance_id)
+            .map_err(|rejection| rejection.error)?;
         if !member.is_classic() {
             Err(GroupError::UnknownMemberId)
         } else if member.current.epoch != generation {

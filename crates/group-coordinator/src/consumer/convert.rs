@@ -64,7 +64,8 @@ fn adopt_members(
         let mut adopted = Member::new(Arc::clone(&member.id), details);
         // A member that has not rejoined since a downgrade does not know the generation.
         let epoch = member.former_epoch.unwrap_or(old.generation);
-        (adopted.current.epoch, adopted.current.previous_epoch) = (epoch, epoch);
+        adopted.current.epoch = epoch;
+        adopted.current.previous_epoch = epoch;
         adopted.current.assigned = unowned(group, &assignment_of(member, cluster)?, epoch);
         adopted.target = adopted.current.assigned.keys().copied().collect();
         group.insert(adopted);
@@ -75,7 +76,8 @@ fn adopt_members(
         let revoking = unowned(group, &claimed, epoch);
         if let Some(member) = group.members.get(id).filter(|_| !revoking.is_empty()) {
             let mut current = member.current.clone();
-            (current.state, current.revoking) = (MemberState::Unrevoked, revoking);
+            current.state = MemberState::Unrevoked;
+            current.revoking = revoking;
             group.set_current(id, current);
         }
     }
@@ -112,10 +114,10 @@ fn assignment_of(
     let is_plain = protocols.all(|(name, _)| PLAIN_ASSIGNORS.contains(&&**name));
     match ConsumerAssignment::parse(&member.assignment) {
         None => Err("a member's assignment is malformed"),
-        Some(it) if it.has_user_data && !is_plain => {
+        Some(assignment) if assignment.has_user_data && !is_plain => {
             Err("its members use an assignor with custom data")
         }
-        Some(it) => Ok(with_ids(it.partitions, cluster)),
+        Some(assignment) => Ok(with_ids(assignment.partitions, cluster)),
     }
 }
 
@@ -156,7 +158,10 @@ pub(crate) fn downgrade(old: &ConsumerGroup, context: &mut Context<'_>) -> Optio
 
 fn stored_member(member: &Member, protocol: &str, cluster: &dyn Cluster) -> Option<MemberMetadata> {
     let details = &member.details;
-    let (_, subscription) = member.protocols().iter().find(|it| it.0 == protocol)?;
+    let (_, subscription) = member
+        .protocols()
+        .iter()
+        .find(|offered| offered.0 == protocol)?;
     Some(MemberMetadata {
         member_id: member.id.to_string(),
         group_instance_id: details.instance_id.clone(),

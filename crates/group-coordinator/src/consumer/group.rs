@@ -130,7 +130,8 @@ impl ConsumerGroup {
         member.cancel_timers(&self.id, context);
         self.changed.extend(keys_of(&member.id));
         member.id = Arc::clone(new_id);
-        (member.current.epoch, member.current.previous_epoch) = (0, 0);
+        member.current.epoch = 0;
+        member.current.previous_epoch = 0;
         // The member is inserted before it is unsubscribed, so that its matches remain.
         let subscription = Arc::clone(&member.details.subscription);
         self.insert(member);
@@ -160,8 +161,10 @@ impl ConsumerGroup {
         self.bump_epoch();
         if self.members.is_empty() {
             // Nothing is left to assign, and the next member need not wait for the interval.
-            (self.target.epoch, self.topics_hash) = (self.epoch, 0);
-            (self.assigned_at_ms, self.empty_since_ms) = (None, Some(context.now_ms));
+            self.target.epoch = self.epoch;
+            self.topics_hash = 0;
+            self.assigned_at_ms = None;
+            self.empty_since_ms = Some(context.now_ms);
             self.changed.insert(ConsumerKey::TargetEpoch);
         }
     }
@@ -241,7 +244,7 @@ impl ConsumerGroup {
 
     pub(super) fn includes(&self, subscription: &Subscription, topic: &str) -> bool {
         let matched = self.matched(subscription);
-        subscription.names.contains(topic) || matched.is_some_and(|it| it.contains(topic))
+        subscription.names.contains(topic) || matched.is_some_and(|matched| matched.contains(topic))
     }
 
     /// Returns true if any member subscribes to the topic (G-59).
@@ -282,8 +285,13 @@ impl ConsumerGroup {
             ConsumerKey::Target(id) => member(id).map(|member| member.target.encode()),
             ConsumerKey::Current(id) => member(id).map(|member| member.current.encode()),
             // A huge list is not stored. The next coordinator matches the expression again.
-            ConsumerKey::Regex(regex) => (self.stored_matches(regex).map(|it| it.encode()))
-                .filter(|value| !value.as_ref().is_ok_and(|it| it.len() > MAX_VALUE_BYTES)),
+            ConsumerKey::Regex(regex) => {
+                (self.stored_matches(regex).map(|matches| matches.encode())).filter(|value| {
+                    !value
+                        .as_ref()
+                        .is_ok_and(|bytes| bytes.len() > MAX_VALUE_BYTES)
+                })
+            }
         };
         value.transpose()
     }

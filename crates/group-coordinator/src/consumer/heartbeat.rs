@@ -27,7 +27,11 @@ pub(crate) fn check_request(
     if let Some(name) = &request.server_assignor
         && !Assignor::from_name(name).is_some_and(is_enabled)
     {
-        let names: Vec<_> = config.assignors.iter().map(|it| it.name()).collect();
+        let names: Vec<_> = config
+            .assignors
+            .iter()
+            .map(|assignor| assignor.name())
+            .collect();
         let why = format!("the assignor must be one of: {}", names.join(", "));
         return Err(GroupError::UnsupportedAssignor.because(why));
     }
@@ -231,7 +235,12 @@ fn leave(
         context.timers.cancel(&member.step_timer(&group.id));
         let away = Current {
             epoch: AWAY_EPOCH,
-            assigned: member.current.assigned.keys().map(|it| (*it, 0)).collect(),
+            assigned: member
+                .current
+                .assigned
+                .keys()
+                .map(|partition| (*partition, 0))
+                .collect(),
             revoking: Held::new(),
             ..member.current
         };

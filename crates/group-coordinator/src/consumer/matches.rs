@@ -58,7 +58,7 @@ impl ConsumerGroup {
             return;
         };
         let mut others = self.subscriptions.keys();
-        if others.any(|it| it.regex == ended.regex && it.viewer == ended.viewer) {
+        if others.any(|other| other.regex == ended.regex && other.viewer == ended.viewer) {
             return;
         }
         by_viewer.remove(&ended.viewer);
@@ -73,7 +73,7 @@ impl ConsumerGroup {
     pub(super) fn stored_matches(&self, regex: &str) -> Option<Matches> {
         let mut results = self.matches.get(regex)?.values();
         let mut union = results.next()?.clone();
-        for topic in results.flat_map(|it| &it.topics) {
+        for topic in results.flat_map(|result| &result.topics) {
             if !union.topics.contains(topic) {
                 union.topics.insert(topic.clone());
             }

@@ -63,7 +63,8 @@ impl StoredGroup {
         let stored_keys = self.keys();
         let epoch = self.epoch?;
         let mut group = ConsumerGroup::new(id);
-        (group.epoch, group.topics_hash) = (epoch.epoch, epoch.stamp);
+        group.epoch = epoch.epoch;
+        group.topics_hash = epoch.stamp;
         group.target = self.target_epoch.unwrap_or(group.target);
         group.target.epoch = group.target.epoch.max(FIRST_EPOCH);
         let mut repaired = BTreeSet::new();

@@ -39,7 +39,7 @@ impl ConsumerGroup {
         let is_shared = self.matched(&new).is_some();
         let mut has_new_subscription = self.set_details(id, details);
         let mut has_new_matches =
-            matched.is_some_and(|it| self.set_matches(&new, it, context.now_ms));
+            matched.is_some_and(|matched| self.set_matches(&new, matched, context.now_ms));
         if let Some(old_topics) = old_topics {
             has_new_subscription = old_topics.as_ref() != self.matched(&new);
             has_new_matches &= is_shared;
@@ -103,7 +103,9 @@ impl ConsumerGroup {
 
     fn subscribed_topics(&self) -> BTreeSet<&str> {
         let subscriptions = self.subscriptions.keys();
-        subscriptions.flat_map(|it| self.topics_of(it)).collect()
+        subscriptions
+            .flat_map(|subscription| self.topics_of(subscription))
+            .collect()
     }
 
     /// Hashes the ids and partition counts with FNV-1a, which is the same on every broker.
@@ -134,7 +136,11 @@ impl ConsumerGroup {
         for subscription in self.subscriptions.keys() {
             by_address.insert(Arc::as_ptr(subscription), subscriptions.len());
             let names = self.topics_of(subscription);
-            subscriptions.push(names.filter_map(|it| positions.get(it).copied()).collect());
+            subscriptions.push(
+                names
+                    .filter_map(|name| positions.get(name).copied())
+                    .collect(),
+            );
         }
         let members = self.members.values().map(|member| Subscriber {
             subscription: by_address[&Arc::as_ptr(&member.details.subscription)],

@@ -112,7 +112,11 @@ fn counts(rest: &str) -> Result<Option<&str>, &'static str> {
     if !after.starts_with('}') || min.is_empty() || max.contains(',') {
         return Ok(None);
     }
-    let is_small = |count: &str| count.parse().is_ok_and(|it: u32| it <= MAX_REPETITIONS);
+    let is_small = |count: &str| {
+        count
+            .parse()
+            .is_ok_and(|number: u32| number <= MAX_REPETITIONS)
+    };
     if !is_small(min) || !(max.is_empty() || is_small(max)) {
         return Err("a repetition count is above 1000");
     }
@@ -166,18 +170,20 @@ fn class(rest: &mut &str, out: &mut String) -> Result<(), &'static str> {
             ']' if !is_first => break,
             '-' if may_start_range && !rest.starts_with(']') => {
                 out.push('-');
-                (may_start_range, is_in_range) = (false, true);
+                may_start_range = false;
+                is_in_range = true;
                 continue;
             }
             '[' if rest.starts_with(':') && rest.contains(":]") => {
                 let (name, after) = rest.split_once(":]").ok_or(UNCLOSED)?;
                 let known = "alnum alpha ascii blank cntrl digit graph lower print punct space upper word xdigit";
                 let bare = name[1.min(name.len())..].trim_start_matches('^');
-                if !known.split(' ').any(|it| it == bare) {
+                if !known.split(' ').any(|class| class == bare) {
                     return Err("a character class is unknown");
                 }
                 out.extend(["[", name, ":]"]);
-                (*rest, is_character) = (after, false);
+                *rest = after;
+                is_character = false;
             }
             '\\' => {
                 is_character = !rest.starts_with(['d', 'D', 's', 'S', 'w', 'W', 'p', 'P']);

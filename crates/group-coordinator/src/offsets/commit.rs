@@ -36,7 +36,7 @@ pub(crate) fn validate(
         && !request
             .topics
             .iter()
-            .any(|it| group.is_subscribed_to(&it.name))
+            .any(|topic| group.is_subscribed_to(&topic.name))
     {
         return Ok(());
     }
@@ -118,7 +118,10 @@ fn check_epoch(
 ) -> Result<(), GroupError> {
     let partitions = topics.iter().flat_map(|topic| {
         let id = topic.id.unwrap_or_default();
-        topic.partitions.iter().map(move |it| (id, it.partition))
+        topic
+            .partitions
+            .iter()
+            .map(move |partition| (id, partition.partition))
     });
     member.check_offsets_epoch(epoch, Some(partitions))
 }

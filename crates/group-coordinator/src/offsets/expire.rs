@@ -57,7 +57,7 @@ pub(crate) fn expired(
         let is_recent_copy = || {
             let until_ms = cluster.imported_until_ms(topic);
             offset.leader_epoch == FetchedOffset::COPIED_EPOCH
-                && until_ms.is_some_and(|it| now_ms.saturating_sub(it) < retention_ms)
+                && until_ms.is_some_and(|until_ms| now_ms.saturating_sub(until_ms) < retention_ms)
         };
         is_expired(offset)
             && !is_in_use

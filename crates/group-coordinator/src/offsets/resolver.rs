@@ -56,7 +56,7 @@ impl<'a> OffsetResolver<'a> {
 
     fn is_misplaced(self, key: &str, offset: &CommittedOffset) -> bool {
         self.key_of(offset)
-            .map_or(Self::is_parked(key), |it| it != key)
+            .map_or(Self::is_parked(key), |proper_key| proper_key != key)
     }
 
     /// Returns the offset after the rewinds that came after its commit.
@@ -78,16 +78,17 @@ impl<'a> OffsetResolver<'a> {
             return FetchedOffset::unstable(partition);
         }
         let own = self.offsets.get(topic, partition);
-        let own = own.filter(|it| !Self::is_parked(topic) && !self.is_misplaced(topic, it));
+        let own = own.filter(|offset| !Self::is_parked(topic) && !self.is_misplaced(topic, offset));
         // The move may wait for a commit.
         let committed = own.or_else(|| {
             self.offsets
                 .get(&parked(self.cluster.topic(topic)?.0), partition)
         });
         let mut fetched = FetchedOffset::new(partition, committed);
-        let lowered = committed.map(|it| self.lowered(topic, partition, it));
-        if let Some(lowered) = lowered.filter(|it| *it < fetched.offset) {
-            (fetched.offset, fetched.leader_epoch) = (lowered, NO_PARTITION_LEADER_EPOCH);
+        let lowered = committed.map(|offset| self.lowered(topic, partition, offset));
+        if let Some(lowered) = lowered.filter(|offset| *offset < fetched.offset) {
+            fetched.offset = lowered;
+            fetched.leader_epoch = NO_PARTITION_LEADER_EPOCH;
         }
         fetched
     }
@@ -97,17 +98,26 @@ impl<'a> OffsetResolver<'a> {
         self,
     ) -> impl Iterator<Item = (&'a Arc<str>, i32, &'a CommittedOffset, Offset)> {
         let all = self.offsets.committed();
-        let all =
-            all.filter(move |(key, _, it)| !Self::is_parked(key) && !self.is_misplaced(key, it));
-        all.map(move |(key, partition, it)| (key, partition, it, self.lowered(key, partition, it)))
+        let all = all.filter(move |(key, _, offset)| {
+            !Self::is_parked(key) && !self.is_misplaced(key, offset)
+        });
+        all.map(move |(key, partition, offset)| {
+            (key, partition, offset, self.lowered(key, partition, offset))
+        })
     }
 
     /// Returns true if the key has an offset that a topic needs now, or after its undelete.
     pub(crate) fn is_needed(self, key: &str, partition: i32) -> bool {
         self.offsets.slot(key, partition).is_some_and(|slot| {
-            let is_placed = |it: &CommittedOffset| self.key_of(it).is_some_and(|to| to == key);
-            slot.committed.as_ref().is_some_and(|it| is_placed(&it.1))
-                || slot.pending.values().any(|it| self.key_of(it).is_some())
+            let is_placed =
+                |offset: &CommittedOffset| self.key_of(offset).is_some_and(|to| to == key);
+            slot.committed
+                .as_ref()
+                .is_some_and(|committed| is_placed(&committed.1))
+                || slot
+                    .pending
+                    .values()
+                    .any(|offset| self.key_of(offset).is_some())
         })
     }
 
@@ -117,9 +127,13 @@ impl<'a> OffsetResolver<'a> {
         let mut must_repeat = false;
         for (from, slots) in &self.offsets.topics {
             for (&partition, slot) in slots {
-                must_repeat |= slot.pending.values().any(|it| self.is_misplaced(from, it));
-                let committed = slot.committed.as_ref().map(|it| &it.1);
-                let Some(offset) = committed.filter(|it| self.is_misplaced(from, it)) else {
+                must_repeat |= slot
+                    .pending
+                    .values()
+                    .any(|offset| self.is_misplaced(from, offset));
+                let committed = slot.committed.as_ref().map(|committed| &committed.1);
+                let Some(offset) = committed.filter(|offset| self.is_misplaced(from, offset))
+                else {
                     continue;
                 };
                 // A copy would outrank a pending offset.
@@ -148,9 +162,12 @@ impl<'a> OffsetResolver<'a> {
             .offsets
             .topics
             .iter()
-            .flat_map(|(key, slots)| slots.iter().map(move |it| (key, it)));
+            .flat_map(|(key, slots)| slots.iter().map(move |entry| (key, entry)));
         let moves = slots.filter_map(|(key, (&partition, slot))| {
-            let (_, offset) = slot.pending.iter().rfind(|it| it.0.0 == producer_id)?;
+            let (_, offset) = slot
+                .pending
+                .iter()
+                .rfind(|pending| pending.0.0 == producer_id)?;
             let to = self
                 .copy(partition, offset)
                 .filter(|_| self.is_misplaced(key, offset))?;
@@ -170,9 +187,10 @@ impl<'a> OffsetResolver<'a> {
             expire_timestamp_ms: None,
             ..offset.clone()
         };
-        let is_known = |it: &CommittedOffset| {
-            *it == copy
-                || it.topic_id == copy.topic_id && it.commit_timestamp_ms > copy.commit_timestamp_ms
+        let is_known = |stored: &CommittedOffset| {
+            *stored == copy
+                || stored.topic_id == copy.topic_id
+                    && stored.commit_timestamp_ms > copy.commit_timestamp_ms
         };
         let to = self
             .key_of(offset)

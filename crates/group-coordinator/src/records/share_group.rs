@@ -216,7 +216,8 @@ impl Value for ShareTopics {
                     reader.i32("partition")?;
                     topic.count += 1;
                 }
-                let first_count = tagged(reader, FIRST_COUNT_TAG, |it| it.i32("first count"))?;
+                let first_count =
+                    tagged(reader, FIRST_COUNT_TAG, |field| field.i32("first count"))?;
                 topic.first_count = first_count.unwrap_or(topic.count);
             }
         }

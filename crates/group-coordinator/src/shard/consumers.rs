@@ -40,8 +40,9 @@ impl GroupShard {
         let (regex, matches) = self.regex_of(request)?;
         let oldest_ms = now_ms.saturating_sub(self.config.regex_refresh_interval_ms);
         let is_needed = self.is_active()
-            && matches
-                .is_none_or(|it| it.names_version < names_version || it.timestamp_ms < oldest_ms)
+            && matches.is_none_or(|matches| {
+                matches.names_version < names_version || matches.timestamp_ms < oldest_ms
+            })
             && consumer::check_request(request, &self.config).is_ok();
         is_needed.then(|| regex.to_owned())
     }
@@ -92,7 +93,10 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         if let Some((regex, None)) = self.regex_of(&request)
-            && request.matched.as_ref().is_none_or(|it| it.regex != regex)
+            && request
+                .matched
+                .as_ref()
+                .is_none_or(|matched| matched.regex != regex)
         {
             let why = "the broker is busy with other regular expressions";
             let rejection = GroupError::CoordinatorLoadInProgress.because(why);

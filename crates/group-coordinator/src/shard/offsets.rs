@@ -76,7 +76,10 @@ impl GroupShard {
         let Some(group) = group else {
             return;
         };
-        if let Some(member) = group.classic().and_then(|it| it.members.get(&*member_id)) {
+        if let Some(member) = group
+            .classic()
+            .and_then(|classic| classic.members.get(&*member_id))
+        {
             let timer = TimerKey::Member(Arc::clone(&group.id), Arc::clone(&member.id));
             self.timers.set(timer, member.session_ms(&self.config));
         }
@@ -218,7 +221,9 @@ impl GroupShard {
             let is_last = keys.len() == group.offsets.keys().count();
             let is_unused = group.state() == GroupState::Empty
                 && group.writer.is_idle()
-                && group.classic().is_none_or(|it| it.pending.is_empty());
+                && group
+                    .classic()
+                    .is_none_or(|classic| classic.pending.is_empty());
             if is_last && is_unused {
                 stage_group_deletion(group, &mut context, None);
                 continue;

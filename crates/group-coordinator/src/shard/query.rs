@@ -34,7 +34,9 @@ impl GroupShard {
         if let Some((group, (id, epoch))) =
             group.and_then(Group::consumer).zip(query.member.as_ref())
         {
-            let member = group.member(id, None).map_err(|it| it.error)?;
+            let member = group
+                .member(id, None)
+                .map_err(|rejection| rejection.error)?;
             member.check_offsets_epoch(*epoch, None::<std::iter::Empty<PartitionId>>)?;
         }
         let offsets =
@@ -145,7 +147,7 @@ impl GroupShard {
         }
         let groups = self.groups.iter().map(|(id, group)| {
             let offsets = OffsetResolver::new(&group.offsets, &*self.cluster).visible();
-            let offsets = offsets.filter(|it| it.3 >= 0);
+            let offsets = offsets.filter(|entry| entry.3 >= 0);
             let offsets = offsets.map(|(topic, index, _, at)| (Arc::clone(topic), index, at));
             GroupSummary {
                 id: Arc::clone(id),
@@ -186,7 +188,9 @@ impl GroupShard {
 
 fn share_partitions(group: &Group) -> Vec<PartitionId> {
     let share = group.share().into_iter();
-    share.flat_map(|it| it.partitions.recorded()).collect()
+    share
+        .flat_map(|share| share.partitions.recorded())
+        .collect()
 }
 
 fn fetch_all(offsets: OffsetResolver<'_>, require_stable: bool) -> Vec<FetchedTopic> {

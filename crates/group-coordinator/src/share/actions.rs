@@ -59,7 +59,8 @@ impl Actions {
     }
 
     pub(super) fn finish(&mut self, has_failed: bool) {
-        (self.is_in_progress, self.is_failing) = (false, has_failed);
+        self.is_in_progress = false;
+        self.is_failing = has_failed;
     }
 
     pub(crate) fn take_request(&mut self) -> Option<(RequestId, Operation)> {

@@ -40,7 +40,10 @@ fn assign_pool(partitions: &[PartitionId], previous: &[&Target]) -> Vec<Target> 
     let places = readers * partitions.len();
     let quota = places / members;
     let mut spare = places % members;
-    let mut free: BTreeMap<_, _> = partitions.iter().map(|it| (*it, readers)).collect();
+    let mut free: BTreeMap<_, _> = partitions
+        .iter()
+        .map(|partition| (*partition, readers))
+        .collect();
     let mut keep = |share: &mut Target, previous: &Target, limit: usize| {
         for partition in previous {
             if share.len() < limit
@@ -100,11 +103,11 @@ mod tests {
             let run = |previous: &[Target]| assign_pool(&partitions, &Vec::from_iter(previous));
             let mut shares = run(&previous);
             for partition in &partitions {
-                let readers = shares.iter().filter(|it| it.contains(partition)).count();
+                let readers = shares.iter().filter(|share| share.contains(partition)).count();
                 prop_assert_eq!(readers, shares.len().div_ceil(partitions.len()));
             }
             let least = shares.iter().map(Target::len).min().unwrap();
-            prop_assert!(least > 0 && shares.iter().all(|it| it.len() <= least + 1));
+            prop_assert!(least > 0 && shares.iter().all(|share| share.len() <= least + 1));
             shares.reverse();
             prop_assert_eq!(run(&shares), shares);
         }

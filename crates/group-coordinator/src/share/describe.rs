@@ -34,7 +34,7 @@ pub(crate) fn describe_as_classic(group: &ShareGroup, cluster: &dyn Cluster) -> 
         let topics = member
             .assignment
             .iter()
-            .map(|it| (&*it.name, it.partitions.clone()));
+            .map(|topic| (&*topic.name, topic.partitions.clone()));
         MemberDescription {
             assignment: encode_assignment(&[], topics.collect()),
             member_id: member.member_id,

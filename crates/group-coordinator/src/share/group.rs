@@ -120,7 +120,7 @@ impl ShareGroup {
             ShareOffsetsChange::Alter(mut resets) => {
                 let names: BTreeSet<_> = resets
                     .keys()
-                    .filter_map(|it| cluster.topic_name(it.0))
+                    .filter_map(|partition| cluster.topic_name(partition.0))
                     .collect();
                 let (counts, is_complete) = self.partitions.record(names, cluster);
                 if !is_complete {
@@ -134,8 +134,8 @@ impl ShareGroup {
                 };
                 let unknown: BTreeSet<_> = resets
                     .keys()
-                    .filter(|it| !exists(it))
-                    .map(|it| it.0)
+                    .filter(|partition| !exists(partition))
+                    .map(|partition| partition.0)
                     .collect();
                 resets.retain(|(topic, _), _| !unknown.contains(topic));
                 (resets, unknown)

@@ -78,7 +78,11 @@ pub(crate) fn heartbeat(
     }
     let is_full = request.topic_names.is_some();
     let cluster = context.cluster;
-    let old = group.members.by_id.get(&id).map(|it| it.details.clone());
+    let old = group
+        .members
+        .by_id
+        .get(&id)
+        .map(|member| member.details.clone());
     let details = updated(old.unwrap_or_default(), request);
     if group.members.put(&id, details) || group.checked_version != Some(cluster.version()) {
         group.refresh(cluster);
@@ -109,7 +113,9 @@ fn check_member(
     max_size: usize,
 ) -> Result<(), Rejection> {
     let members = &group.members.by_id;
-    let current = members.get(&*request.member_id).map(|it| &it.current);
+    let current = members
+        .get(&*request.member_id)
+        .map(|member| &member.current);
     match (current, request.member_epoch) {
         (None, 0) if group.is_busy() => {
             let why = "the group's offsets are being reset or deleted";
@@ -121,9 +127,14 @@ fn check_member(
         }
         (_, 0) | (Some(_), LEAVE_EPOCH) => Ok(()),
         (None, _) => Err(GroupError::UnknownMemberId.because("the group has no such member")),
-        (Some(it), epoch) if epoch == it.epoch || epoch == it.previous_epoch => Ok(()),
-        (Some(it), epoch) => {
-            let why = format!("the member has epoch {}, not {epoch}: join again", it.epoch);
+        (Some(current), epoch) if epoch == current.epoch || epoch == current.previous_epoch => {
+            Ok(())
+        }
+        (Some(current), epoch) => {
+            let why = format!(
+                "the member has epoch {}, not {epoch}: join again",
+                current.epoch
+            );
             Err(GroupError::FencedMemberEpoch.because(why))
         }
     }

@@ -96,7 +96,7 @@ impl Members {
                 continue;
             };
             let members = self.by_id.values().enumerate();
-            let subscribers = members.filter(|(_, it)| it.details.topics.contains(name));
+            let subscribers = members.filter(|(_, member)| member.details.topics.contains(name));
             let pool = pools.entry(subscribers.map(|(at, _)| at).collect());
             pool.or_default()
                 .extend(indexes.into_iter().map(|index| (topic, index)));

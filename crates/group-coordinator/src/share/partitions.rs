@@ -69,12 +69,17 @@ impl Partitions {
                 let grown = bytes + topic.max_bytes() - old.map_or(0, ShareTopic::max_bytes);
                 if grown <= MAX_VALUE_BYTES {
                     self.topics.insert(id, topic);
-                    (bytes, self.is_changed) = (grown, true);
+                    bytes = grown;
+                    self.is_changed = true;
                 } else {
                     is_complete = false;
                 }
             }
-            counts.extend(self.topics.get(&id).map(|it| (id, it.count.min(count))));
+            counts.extend(
+                self.topics
+                    .get(&id)
+                    .map(|topic| (id, topic.count.min(count))),
+            );
         }
         (counts, is_complete)
     }
@@ -98,7 +103,7 @@ impl Partitions {
             .iter()
             .flat_map(|(id, count)| partitions_of(*id, *count));
         self.unverified
-            .extend(all.filter(|it| !self.ready.contains(it)));
+            .extend(all.filter(|partition| !self.ready.contains(partition)));
         self.ready.len() < ready
     }
 
@@ -121,10 +126,12 @@ impl Partitions {
             let is_added = self
                 .topics
                 .get(&id)
-                .is_some_and(|it| index >= it.first_count);
+                .is_some_and(|topic| index >= topic.first_count);
             ((id, index), StateChange::Ensure(is_added.then_some(0)))
         };
-        let deletions = self.select(true).map(|it| (it, StateChange::Delete));
+        let deletions = self
+            .select(true)
+            .map(|partition| (partition, StateChange::Delete));
         deletions
             .chain(self.unverified.iter().map(ensure))
             .collect()
@@ -137,7 +144,7 @@ impl Partitions {
         failed: &BTreeSet<PartitionId>,
     ) -> bool {
         let ready = self.ready.len();
-        for (partition, change) in changes.iter().filter(|it| !failed.contains(&it.0)) {
+        for (partition, change) in changes.iter().filter(|change| !failed.contains(&change.0)) {
             match change {
                 StateChange::Ensure(_) => self.ready.extend(self.unverified.take(partition)),
                 StateChange::Delete if failed.is_empty() => {
@@ -153,7 +160,7 @@ impl Partitions {
         let topics = self
             .topics
             .iter()
-            .filter(move |(_, it)| it.is_deleting == is_deleting);
+            .filter(move |(_, topic)| topic.is_deleting == is_deleting);
         topics.flat_map(|(id, topic)| partitions_of(*id, topic.count))
     }
 }

@@ -64,7 +64,10 @@ impl StoredShareGroup {
             members.target.epoch = members.target.epoch.max(member.current.epoch);
             partitions.ready.extend(&member.target);
         }
-        members.epoch = self.epoch.map_or(1, |it| it.0).max(members.target.epoch);
+        members.epoch = self
+            .epoch
+            .map_or(1, |stored| stored.0)
+            .max(members.target.epoch);
         let left = self
             .details
             .keys()

@@ -58,7 +58,7 @@ impl Cluster for TestCluster {
     }
 
     fn last_rewind(&self, id: TopicId) -> i64 {
-        self.rewind.filter(|_| id == T).map_or(0, |it| it.0)
+        self.rewind.filter(|_| id == T).map_or(0, |rewind| rewind.0)
     }
 
     fn rewound_after(&self, stamp: i64) -> Vec<TopicId> {
@@ -67,8 +67,8 @@ impl Cluster for TestCluster {
 
     fn lowest_end_after(&self, id: TopicId, _: i32, stamp: i64) -> Option<i64> {
         self.rewind
-            .filter(|it| id == T && it.0 > stamp)
-            .map(|it| it.1)
+            .filter(|rewind| id == T && rewind.0 > stamp)
+            .map(|rewind| rewind.1)
     }
 
     fn imported_until_ms(&self, _: &str) -> Option<i64> {
@@ -120,7 +120,8 @@ impl Harness {
         request.matched = regex.map(|regex| {
             let pattern = TopicPattern::new(&regex).unwrap();
             let names = self.cluster.topics.keys();
-            let topics = names.filter(|it| pattern.matches(it) && !request.viewer.contains(*it));
+            let topics =
+                names.filter(|name| pattern.matches(name) && !request.viewer.contains(*name));
             MatchedTopics {
                 topics: topics.cloned().collect(),
                 regex,
@@ -147,7 +148,8 @@ impl Harness {
     ) -> Result<(i32, Option<Vec<i32>>), GroupError> {
         let id = self.send_beat(request);
         let reply = self.beat_reply(id)?;
-        let indexes = |topics: TopicPartitions| topics.into_iter().flat_map(|it| it.1).collect();
+        let indexes =
+            |topics: TopicPartitions| topics.into_iter().flat_map(|topic| topic.1).collect();
         Ok((reply.member_epoch, reply.assignment.map(indexes)))
     }
 

@@ -101,7 +101,9 @@ fn a_log_that_ends_after_any_record_of_a_round_is_repaired() {
         }
         let group = h.consumer_group();
         let topics = group.members.iter().flat_map(|member| &member.assignment);
-        let owned: usize = topics.map(|it: &TopicAssignment| it.partitions.len()).sum();
+        let owned: usize = topics
+            .map(|topic: &TopicAssignment| topic.partitions.len())
+            .sum();
         assert_eq!((group.state, owned), (GroupState::Stable, 6), "cut {cut}");
         assert_eq!(h.loaded().describe_consumer_group(GROUP), Ok(group));
     }
@@ -117,7 +119,11 @@ fn a_member_whose_record_is_too_large_does_not_block_the_group() {
     h.send_beat(large);
     for _ in 0..5 {
         while let Some(append) = h.appends.front() {
-            let mut values = append.batch.records().iter().flat_map(|it| &it.value);
+            let mut values = append
+                .batch
+                .records()
+                .iter()
+                .flat_map(|record| &record.value);
             if values.any(|value| value.len() > 5_000) {
                 h.fail_all(AppendError::MessageTooLarge);
             } else if let Some(append) = h.appends.pop_front() {

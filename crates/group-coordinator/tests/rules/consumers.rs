@@ -48,17 +48,17 @@ fn g1_a_partition_moves_only_after_its_owner_has_released_it() {
 fn invalid_heartbeats_create_no_group() {
     let mut h = Harness::new().with_topic(1);
     let changes: [fn(&mut ConsumerHeartbeatRequest); 11] = [
-        |it| it.group_id.clear(),
-        |it| it.member_id = " ".into(),
-        |it| it.member_id = "m".repeat(40_000),
-        |it| it.instance_id = Some(String::new()),
-        |it| it.rack_id = Some(String::new()),
-        |it| it.member_epoch = -2,
-        |it| it.member_epoch = -3,
-        |it| it.rebalance_timeout_ms = None,
-        |it| it.owned = None,
-        |it| it.owned = owning("a", 0, &[0]).owned,
-        |it| it.topic_names = None,
+        |request| request.group_id.clear(),
+        |request| request.member_id = " ".into(),
+        |request| request.member_id = "m".repeat(40_000),
+        |request| request.instance_id = Some(String::new()),
+        |request| request.rack_id = Some(String::new()),
+        |request| request.member_epoch = -2,
+        |request| request.member_epoch = -3,
+        |request| request.rebalance_timeout_ms = None,
+        |request| request.owned = None,
+        |request| request.owned = owning("a", 0, &[0]).owned,
+        |request| request.topic_names = None,
     ];
     for change in changes {
         let mut request = joining("a");
@@ -144,7 +144,8 @@ fn a_static_member_keeps_its_partitions_across_a_restart() {
 fn the_assignment_follows_the_topics() {
     let mut h = Harness::new().with_topic(1);
     let mut request = joining("a");
-    (request.topic_names, request.topic_regex) = (None, Some("[t-u]".into()));
+    request.topic_names = None;
+    request.topic_regex = Some("[t-u]".into());
     assert_eq!(h.beat(request), Ok((2, Some(vec![0]))));
     h.set_topic("v", 1);
     h.fail_over();
@@ -210,7 +211,8 @@ fn a_busy_broker_delays_a_new_expression_and_keeps_the_result_of_an_old_one() {
     let mut h = Harness::new().with_topic(1);
     let unmatched = |h: &mut Harness, request| {
         let id = h.send(Request::ConsumerHeartbeat(viewing("", request)));
-        h.beat_reply(id).map(|it| (it.member_epoch, it.assignment))
+        h.beat_reply(id)
+            .map(|reply| (reply.member_epoch, reply.assignment))
     };
     let outcome = unmatched(&mut h, joining("a"));
     assert_eq!(outcome, Err(CoordinatorLoadInProgress));

@@ -225,7 +225,10 @@ fn a_copied_offset_lasts_a_whole_retention_from_the_promotion() {
     request.topics[0].partitions[0].leader_epoch = FetchedOffset::COPIED_EPOCH;
     harness.commit(request);
     harness.run_for(2 * WEEK_MS);
-    assert_eq!([0, 1].map(|it| harness.fetch("t", it).offset), [1, -1]);
+    assert_eq!(
+        [0, 1].map(|partition| harness.fetch("t", partition).offset),
+        [1, -1]
+    );
     harness.cluster.imported_until_ms = Some(harness.now.wall_ms);
     harness.set_topic("t", 2);
     harness.run_for(WEEK_MS - 1);
@@ -270,7 +273,8 @@ fn subscribed_topics_do_not_expire() {
         assert_eq!(harness.heartbeat(generation, &ids[0]), Ok(()));
         if round == 300 {
             let mut late = commit_all_of(&[("v", &[(0, 3)])]);
-            (late.generation_id, late.member_id) = (generation, ids[0].clone());
+            late.generation_id = generation;
+            late.member_id = ids[0].clone();
             assert_eq!(harness.commit(late), None);
         }
     }

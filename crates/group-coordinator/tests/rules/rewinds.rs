@@ -98,7 +98,10 @@ fn offsets_wait_for_their_topic_while_another_has_its_name() {
         .insert("u".to_owned(), (displaced, 1));
     harness.cluster.kept.clear();
     harness.fail_over();
-    assert_eq!(["t", "u"].map(|it| harness.fetch(it, 0).offset), [50, 3]);
+    assert_eq!(
+        ["t", "u"].map(|topic| harness.fetch(topic, 0).offset),
+        [50, 3]
+    );
 }
 
 #[test]
@@ -135,7 +138,7 @@ fn a_pending_offset_does_not_keep_the_committed_one_from_its_topic() {
         harness.cluster.kept.clear();
         harness.fail_over();
         assert_eq!(
-            ["back", "t"].map(|it| harness.fetch(it, 0).offset),
+            ["back", "t"].map(|topic| harness.fetch(topic, 0).offset),
             [expected, 3]
         );
     }

@@ -43,7 +43,7 @@ impl History {
             6 | 7 => MEMBERS
                 .iter()
                 .take(n)
-                .for_each(|it| self.send(beat(it, -1, &[]))),
+                .for_each(|member| self.send(beat(member, -1, &[]))),
             8 => self.send(reset(topic, 0, n as i64)),
             9 => self.send(delete_offsets(topic)),
             10 => self.send(delete_group()),
@@ -75,7 +75,12 @@ impl History {
 
     fn serve(&mut self, count: usize) {
         let stored = self.w.h.loaded().summaries();
-        for (partition, change) in self.w.serve(count).into_iter().flat_map(|it| it.changes) {
+        for (partition, change) in self
+            .w
+            .serve(count)
+            .into_iter()
+            .flat_map(|action| action.changes)
+        {
             let is_recorded = stored[0].share_partitions.contains(&partition);
             match change {
                 StateChange::Delete => assert!(!is_recorded && stored[0].members == 0),
@@ -93,14 +98,24 @@ impl History {
                 self.epochs
                     .insert(reply.member_id, reply.member_epoch.max(0));
                 for (topic, indexes) in reply.assignment.into_iter().flatten() {
-                    assert!(indexes.iter().all(|it| states.contains_key(&(topic, *it))));
+                    assert!(
+                        indexes
+                            .iter()
+                            .all(|index| states.contains_key(&(topic, *index)))
+                    );
                 }
             }
             (_, Request::ShareHeartbeat(request)) => _ = self.epochs.remove(&request.member_id),
             (Reply::DeleteGroup(Ok(())), _) => assert!(states.is_empty()),
-            (Reply::ShareOffsets(Ok(skipped)), Request::ShareOffsets(it)) => match it.change {
+            (Reply::ShareOffsets(Ok(skipped)), Request::ShareOffsets(request)) => match request
+                .change
+            {
                 ShareOffsetsChange::Delete(topics) => {
-                    assert!(states.keys().all(|it| !topics.contains(&it.0)))
+                    assert!(
+                        states
+                            .keys()
+                            .all(|partition| !topics.contains(&partition.0))
+                    )
                 }
                 ShareOffsetsChange::Alter(offsets) => {
                     for (partition, offset) in offsets {
@@ -125,12 +140,12 @@ fn check_recovery(w: &mut World) {
     let members = |w: &World| {
         w.h.shard
             .describe_share_group(GROUP)
-            .map_or(Vec::new(), |it| it.members)
+            .map_or(Vec::new(), |group| group.members)
     };
     for _ in 0..2 {
-        for it in members(w) {
-            let topics = Vec::from_iter(it.topic_names.iter().map(String::as_str));
-            w.beat(beat(&it.member_id, it.member_epoch, &topics))
+        for member in members(w) {
+            let topics = Vec::from_iter(member.topic_names.iter().map(String::as_str));
+            w.beat(beat(&member.member_id, member.member_epoch, &topics))
                 .unwrap();
         }
         w.serve_all();
@@ -141,12 +156,12 @@ fn check_recovery(w: &mut World) {
         let topics = member
             .topic_names
             .iter()
-            .filter_map(|it| w.h.cluster.topics.get(it));
+            .filter_map(|name| w.h.cluster.topics.get(name));
         assert_eq!(member.assignment.is_empty(), topics.clone().count() == 0);
-        subscribed.extend(topics.flat_map(|&(id, count)| (0..count).map(move |it| (id, it))));
+        subscribed.extend(topics.flat_map(|&(id, count)| (0..count).map(move |index| (id, index))));
         for topic in member.assignment {
             assert!(member.topic_names.contains(&topic.name));
-            assigned.extend(topic.partitions.iter().map(|it| (topic.id, *it)));
+            assigned.extend(topic.partitions.iter().map(|index| (topic.id, *index)));
         }
     }
     assert_eq!(assigned, subscribed);
@@ -173,7 +188,11 @@ fn run(steps: &[(u8, usize)]) -> String {
         Ok(_) | Err(GroupError::GroupIdNotFound)
     ));
     assert_eq!(w.starts(), []);
-    let last: BTreeMap<_, _> = w.h.log.iter().map(|it| (&it.key, &it.value)).collect();
+    let last: BTreeMap<_, _> =
+        w.h.log
+            .iter()
+            .map(|record| (&record.key, &record.value))
+            .collect();
     assert!(last.values().all(|value| value.is_none()), "{last:?}");
     w.h.transcript
 }

@@ -38,7 +38,12 @@ impl World {
                 StateChange::Delete => _ = self.states.remove(partition),
             }
         }
-        let failed = action.changes.iter().skip(count).map(|it| it.0).collect();
+        let failed = action
+            .changes
+            .iter()
+            .skip(count)
+            .map(|change| change.0)
+            .collect();
         let effects = self.h.shard.on_state_result(&action, &failed, self.h.now);
         self.h.carry_out(effects);
         Some(action)
@@ -54,10 +59,10 @@ impl World {
         let Reply::ShareHeartbeat(reply) = self.h.reply(id) else {
             panic!("not a share heartbeat")
         };
-        let reply = reply.map_err(|it| it.error)?;
+        let reply = reply.map_err(|rejection| rejection.error)?;
         let indexes = reply
             .assignment
-            .map(|it| it.into_iter().flat_map(|it| it.1).collect());
+            .map(|topics| topics.into_iter().flat_map(|topic| topic.1).collect());
         Ok((reply.member_epoch, indexes))
     }
 
@@ -78,7 +83,7 @@ impl World {
     /// Returns the skipped topics of a reset or a deletion.
     pub(crate) fn outcome(&mut self, id: RequestId) -> Result<BTreeSet<TopicId>, GroupError> {
         match self.h.reply(id) {
-            Reply::ShareOffsets(outcome) => outcome.map_err(|it| it.error),
+            Reply::ShareOffsets(outcome) => outcome.map_err(|rejection| rejection.error),
             Reply::DeleteGroup(outcome) => outcome.map(|()| BTreeSet::new()),
             other => panic!("{other:?}"),
         }
@@ -115,7 +120,7 @@ impl World {
 
 /// Without topics, the subscription is unchanged.
 pub(crate) fn beat(member: &str, member_epoch: i32, topics: &[&str]) -> Request {
-    let names = topics.iter().map(|it| (*it).to_owned());
+    let names = topics.iter().map(|topic| (*topic).to_owned());
     Request::ShareHeartbeat(ShareHeartbeatRequest {
         group_id: GROUP.to_owned(),
         member_id: member.to_owned(),

@@ -39,7 +39,7 @@ fn a_group_id_has_one_type() {
 #[test]
 fn refused_requests_create_no_group() {
     let mut w = World::new(1);
-    let many: Vec<_> = (0..30_000).map(|it| it.to_string()).collect();
+    let many: Vec<_> = (0..30_000).map(|number| number.to_string()).collect();
     for request in [
         beat("", 0, &["t"]),
         beat(&"m".repeat(37), 0, &["t"]),
@@ -90,7 +90,7 @@ fn a_full_group_has_room_after_a_session_timeout() {
     w.join("c", &["t"]);
     let members = w.h.shard.describe_any_group(GROUP).unwrap().members;
     assert_eq!(
-        Vec::from_iter(members.iter().map(|it| &it.member_id)),
+        Vec::from_iter(members.iter().map(|member| &member.member_id)),
         ["a", "c"]
     );
     assert_eq!(
@@ -104,7 +104,7 @@ fn a_full_group_has_room_after_a_session_timeout() {
 fn a_partition_is_recorded_then_ensured_then_assigned() {
     let mut w = World::new(2);
     let summary = |reply| match reply {
-        Reply::ShareHeartbeat(Ok(it)) => (it.heartbeat_interval_ms, it.assignment.unwrap()),
+        Reply::ShareHeartbeat(Ok(beat)) => (beat.heartbeat_interval_ms, beat.assignment.unwrap()),
         other => panic!("{other:?}"),
     };
     w.h.commits_immediately = false;

@@ -148,7 +148,8 @@ impl World {
             self.h.write(append.batch);
         }
         self.h.fail_over();
-        (self.term, self.reset_ms) = (self.term + 1, self.h.now.monotonic_ms);
+        self.term += 1;
+        self.reset_ms = self.h.now.monotonic_ms;
         self.collect_commits();
     }
 
@@ -189,7 +190,7 @@ impl World {
         let now_ms = self.h.now.monotonic_ms;
         for member in self.members.iter_mut().flatten() {
             let is_slow = member.may_have_missed_step(now_ms);
-            if !member.is_removed && !known.iter().any(|it| it.member_id == member.id) {
+            if !member.is_removed && !known.iter().any(|other| other.member_id == member.id) {
                 let is_late = is_slow || member.may_have_missed_session(now_ms);
                 assert!(
                     is_late || !member.has_partitions(),
@@ -213,7 +214,10 @@ impl World {
     }
 
     fn check_owners(&mut self, slot: usize) {
-        let Some(member) = self.members[slot].as_ref().filter(|it| !it.is_removed) else {
+        let Some(member) = self.members[slot]
+            .as_ref()
+            .filter(|member| !member.is_removed)
+        else {
             return;
         };
         for other in self.members.iter().flatten() {
@@ -242,9 +246,9 @@ impl World {
             let topics = member
                 .topics
                 .iter()
-                .filter_map(|it| self.h.cluster.topic(it));
+                .filter_map(|name| self.h.cluster.topic(name));
             let own: BTreeSet<_> = topics
-                .flat_map(|(id, n)| (0..n).map(move |it| (id, it)))
+                .flat_map(|(id, n)| (0..n).map(move |index| (id, index)))
                 .collect();
             assert!(member.owned.is_subset(&own), "{member:?}");
             wanted.extend(own);
@@ -252,8 +256,8 @@ impl World {
         }
         if members().count() > 0 {
             let group = self.h.shard.describe_any_group(GROUP).unwrap();
-            let ids = group.members.iter().map(|it| &it.member_id);
-            let running = BTreeSet::from_iter(members().map(|it| &it.id));
+            let ids = group.members.iter().map(|member| &member.member_id);
+            let running = BTreeSet::from_iter(members().map(|member| &member.id));
             assert_eq!(BTreeSet::from_iter(ids), running);
             assert_eq!(group.state, GroupState::Stable, "{:#?}", self.h.shard);
         }

@@ -49,11 +49,11 @@ pub fn is_before_cut(dirs: &LogDirs, image: &Image, node_id: BrokerId, cut: &Cut
         let state = image
             .topics()
             .by_id(topic_id)
-            .and_then(|it| it.partition(index));
-        state.is_some_and(|it| it.isr.contains(&node_id))
-            && cut
-                .log(topic_id, index)
-                .is_some_and(|it| log.log_end_offset() < it.end_offset.max(it.tiered_end))
+            .and_then(|topic| topic.partition(index));
+        state.is_some_and(|state| state.isr.contains(&node_id))
+            && cut.log(topic_id, index).is_some_and(|exported| {
+                log.log_end_offset() < exported.end_offset.max(exported.tiered_end)
+            })
     })
 }
 

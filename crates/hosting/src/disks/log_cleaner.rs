@@ -141,7 +141,7 @@ impl CleanerThreads {
                 // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
                 Cleaning::Interrupted => {}
                 Cleaning::Damaged(id) => {
-                    for partition in self.partitions().filter(|it| it.id == id) {
+                    for partition in self.partitions().filter(|partition| partition.id == id) {
                         report::suspect_offsets(
                             &partition,
                             0..partition.log.segments().active_base_offset(),
@@ -159,7 +159,9 @@ impl CleanerThreads {
 
     /// Returns the compacted logs, including follower logs. The cleaner only rolls the tiered ones.
     fn logs(&self) -> Vec<Arc<Log>> {
-        self.partitions().map(|it| Arc::clone(&it.log)).collect()
+        self.partitions()
+            .map(|partition| Arc::clone(&partition.log))
+            .collect()
     }
 
     fn partitions(&self) -> impl Iterator<Item = Arc<Partition>> {

@@ -253,7 +253,7 @@ impl LogDirs {
         let key = (topic_id, partition.partition);
         let preferred = self.preferred.lock().get(&key).cloned();
         let least = self.online().min_by_key(|dir| {
-            let is_cordoned = self.cordoned.lock().iter().any(|it| it == dir.path());
+            let is_cordoned = self.cordoned.lock().iter().any(|path| path == dir.path());
             let is_other = preferred.as_deref() != Some(dir.path());
             let is_stuck = DiskWatch::of(dir).count(0) >= STUCK_MS;
             (

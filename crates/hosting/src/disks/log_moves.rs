@@ -98,7 +98,8 @@ async fn move_log(
         let Ok((stepped, returned)) = host.io.run(step).await else {
             break;
         };
-        (running, progress) = (returned, stepped?);
+        running = returned;
+        progress = stepped?;
         quota.pace(
             progress.step_bytes,
             copy_rate(rate),

@@ -59,7 +59,8 @@ impl RequestedMoves {
     pub fn towards(&self, dir: &Path) -> Vec<RequestedMove> {
         let requested = self.requested.lock();
         let moves = requested.values();
-        let moves = moves.filter(|it| it.target.path() == dir && !it.log.is_in(dir));
+        let moves =
+            moves.filter(|requested| requested.target.path() == dir && !requested.log.is_in(dir));
         moves.cloned().collect()
     }
 
@@ -84,7 +85,10 @@ impl RequestedMoves {
     pub(crate) fn remove(&self, done: &RequestedMove) {
         let mut requested = self.requested.lock();
         let partition = done.log.partition();
-        if requested.get(partition).is_some_and(|it| it.is_same(done)) {
+        if requested
+            .get(partition)
+            .is_some_and(|requested| requested.is_same(done))
+        {
             requested.remove(partition);
         }
     }

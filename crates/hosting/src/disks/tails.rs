@@ -61,7 +61,7 @@ impl Tails {
     pub(crate) fn load(&self, dirs: &LogDirs) {
         for dir in dirs.online() {
             match dir.kept_logs() {
-                Ok(all) => all.into_iter().for_each(|it| self.add(it)),
+                Ok(all) => all.into_iter().for_each(|log| self.add(log)),
                 Err(error) => tracing::warn!(%error, "cannot list the logs of deleted topics"),
             }
         }
@@ -76,7 +76,7 @@ impl Tails {
         config: &BrokerConfig,
     ) -> Result<(), LogError> {
         match kept_config(image, log.topic_id(), log.partition().partition, config) {
-            Some(_) => KeptLog::keep(log, is_intact).map(|it| self.add(it)),
+            Some(_) => KeptLog::keep(log, is_intact).map(|kept| self.add(kept)),
             None => log.lifecycle().delete(),
         }
     }
@@ -100,7 +100,7 @@ impl Tails {
         let key = (log.topic_id, log.index);
         self.damaged_at.lock().remove(&key);
         let all = logs.remove(&key).unwrap_or_default();
-        let (same, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it == log);
+        let (same, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|kept| kept == log);
         logs.extend((!others.is_empty()).then_some((key, others)));
         !same.is_empty()
     }
@@ -119,12 +119,12 @@ impl Tails {
         self.logs
             .lock()
             .keys()
-            .filter(|it| it.0 == id)
-            .map(|it| it.1)
+            .filter(|key| key.0 == id)
+            .map(|key| key.1)
             .collect()
     }
 }
 
 pub(crate) fn dir_of<'a>(dirs: &'a LogDirs, log: &KeptLog) -> Option<&'a Arc<LogDir>> {
-    dirs.online().find(|it| it.has_kept(log))
+    dirs.online().find(|dir| dir.has_kept(log))
 }

@@ -84,29 +84,30 @@ impl UnsettledReplicas {
         let used = || dirs.all().iter().filter(|dir| dir.last_broker_epoch() >= 0);
         let stored = || used().map(|dir| read(dir));
         let generation = image.generation();
-        let settled_in = stored().map(|it| it.1).min().unwrap_or(generation);
-        let mut risk = stored().map(|it| it.0).max().unwrap_or_default();
+        let settled_in = stored().map(|stored| stored.1).min().unwrap_or(generation);
+        let mut risk = stored().map(|stored| stored.0).max().unwrap_or_default();
         if settled_in != generation
-            || used().any(|it| Some(it.last_broker_epoch()) < previous.epoch)
+            || used().any(|dir| Some(dir.last_broker_epoch()) < previous.epoch)
         {
             risk = risk.max(LossRisk::Returned);
         }
         let are_all_unsettled = risk != LossRisk::None;
         let intact = dirs.all().iter();
         let intact: Vec<_> = intact
-            .filter(|it| is_complete(it, previous.epoch, previous.has_ended))
+            .filter(|dir| is_complete(dir, previous.epoch, previous.has_ended))
             .collect();
         let mut unsettled = HashSet::new();
         for topic in image.topics().iter() {
             let own = (0..)
                 .zip(topic.partitions())
-                .filter(|it| it.1.replicas.contains(&node_id));
+                .filter(|entry| entry.1.replicas.contains(&node_id));
             for (index, _) in own {
                 let log = dirs.log(
                     &TopicPartition::new(topic.name().clone(), index),
                     topic.id(),
                 );
-                let is_intact = log.is_some_and(|log| intact.iter().any(|it| log.is_in(it.path())));
+                let is_intact =
+                    log.is_some_and(|log| intact.iter().any(|dir| log.is_in(dir.path())));
                 if are_all_unsettled || !is_intact {
                     unsettled.insert((topic.id(), index));
                 }
@@ -124,16 +125,17 @@ impl UnsettledReplicas {
             generation,
             unsettled,
             incomplete_dirs: (dirs.all().iter())
-                .filter(|it| {
-                    are_all_unsettled || !is_complete(it, previous.epoch, previous.has_ended)
+                .filter(|dir| {
+                    are_all_unsettled || !is_complete(dir, previous.epoch, previous.has_ended)
                 })
-                .map(|it| it.path().to_owned())
+                .map(|dir| dir.path().to_owned())
                 .collect(),
             has_bucket: image.bucket().is_some(),
             ..State::default()
         };
         if state.unsettled.is_empty() {
-            (state.risk, state.settled_in) = (LossRisk::None, generation);
+            state.risk = LossRisk::None;
+            state.settled_in = generation;
         }
         store(dirs, state.risk, state.settled_in);
         Self {
@@ -153,7 +155,7 @@ impl UnsettledReplicas {
     /// Returns `true` if the log's directory was not known to be whole at the start.
     pub(crate) fn was_incomplete(&self, log: &Log) -> bool {
         let dirs = self.state.lock().incomplete_dirs.clone();
-        dirs.iter().any(|it| log.is_in(it))
+        dirs.iter().any(|dir| log.is_in(dir))
     }
 
     /// Returns `true` if the replica's place in the ISR proves nothing, because the quorum was
@@ -277,7 +279,10 @@ fn read(dir: &LogDir) -> (LossRisk, u64) {
         return (LossRisk::None, 0);
     };
     let (name, generation) = text.split_once(' ').unwrap_or_default();
-    let risk = NAMES.iter().find(|it| it.1 == name).map(|it| it.0);
+    let risk = NAMES
+        .iter()
+        .find(|entry| entry.1 == name)
+        .map(|entry| entry.0);
     (
         risk.unwrap_or(LossRisk::Short),
         generation.trim().parse().unwrap_or(0),

@@ -84,7 +84,11 @@ impl<'h> BusyUploads<'h> {
             && partition.tiered_end() < captured.offsets.end
             && partition.can_tier_now(end)
         {
-            let written = self.host.replicas.tier().map_or(0, |it| it.written_bytes());
+            let written = self
+                .host
+                .replicas
+                .tier()
+                .map_or(0, |tier| tier.written_bytes());
             let pressures = self.host.replicas.broker_context().pressures();
             if partition.log().high_watermark() < end && !self.wait.allows_commit(CHECK_INTERVAL_MS)
             {

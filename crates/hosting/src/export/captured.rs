@@ -82,7 +82,7 @@ impl Captured {
         if let Some(cleanings) = self.erasure.filter(|_| is_exported) {
             let now_ms = host.clock.monotonic_ms();
             self.partition
-                .with_exports(|it| it.erased = Some((cleanings, now_ms)));
+                .with_exports(|exports| exports.erased = Some((cleanings, now_ms)));
         }
         self.partition.set_cut(match is_exported {
             // A rebuild aborts the open transactions, so a table must not get their records yet.
@@ -100,12 +100,12 @@ impl Captured {
     ) -> Result<Update, ExportError> {
         let partition = &self.partition;
         let kind = Kind::Export;
-        if partition.with_jobs(kind, |it| it.is_halted(kind)) == Some(true) {
+        if partition.with_jobs(kind, |jobs| jobs.is_halted(kind)) == Some(true) {
             return Err(Refusal::Skipped("its export would have broken an invariant").into());
         }
         let exported = self.run(resume, packer, host).await;
         if let Err(ExportError::Refused(Refusal::Violated(why))) = &exported {
-            partition.with_jobs(kind, |it| it.halt(kind));
+            partition.with_jobs(kind, |jobs| jobs.halt(kind));
             log_violation(partition.id(), kind.name(), why);
         }
         exported
@@ -140,7 +140,7 @@ impl Captured {
                 }
                 Step::Read(range) => source::read(partition, range, &host.io).await,
             };
-            match read.and_then(|it| Ok(export.read(&it.1, it.2, &facts()).map(|()| it)?)) {
+            match read.and_then(|read| Ok(export.read(&read.1, read.2, &facts()).map(|()| read)?)) {
                 Ok((batches, offsets, _)) => export.push(packer.add(batches, offsets).await?),
                 Err(error @ (ExportError::Log(_) | ExportError::Refused(_)))
                     if export.give_up(&facts()) =>
@@ -165,7 +165,9 @@ impl Captured {
             resumed_epoch: log
                 .epochs()
                 .epoch_for_offset(resume.offsets.end.saturating_sub(1)),
-            damaged_at: partition.with_exports(|it| it.damaged_at).flatten(),
+            damaged_at: partition
+                .with_exports(|exports| exports.damaged_at)
+                .flatten(),
             log_bytes: log.segments().size_in_bytes(),
             backlog_bytes: partition
                 .untiered_bytes()
@@ -194,7 +196,8 @@ fn due_erasure(partition: &LedPartition, host: &Host) -> Option<u32> {
     let now_ms = host.clock.monotonic_ms();
     let applies = has_deadline(&config) && partition.is_compacted_locally();
     let cleanings = applies.then(|| partition.log().compaction().cleanings())??;
-    let is_due = partition
-        .with_exports(|it| it.must_erase(cleanings, config.max_compaction_lag_ms, now_ms))?;
+    let is_due = partition.with_exports(|exports| {
+        exports.must_erase(cleanings, config.max_compaction_lag_ms, now_ms)
+    })?;
     is_due.then_some(cleanings)
 }

@@ -28,11 +28,11 @@ pub(super) async fn read(
     let read = io.run(move || read_log(&log, range)).await;
     let read = read.map_err(|_| RecoveryError::Cancelled)?;
     if read.is_ok() {
-        partition.with_exports(|it| it.damaged_at.take_if(|at| *at == from));
+        partition.with_exports(|exports| exports.damaged_at.take_if(|at| *at == from));
     }
     if let Err(ExportError::Log(LogError::Corrupt { .. })) = &read {
         partition.report_damage(from..from + 1);
-        partition.with_exports(|it| it.damaged_at = Some(from));
+        partition.with_exports(|exports| exports.damaged_at = Some(from));
     }
     read
 }

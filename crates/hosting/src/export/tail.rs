@@ -47,18 +47,18 @@ async fn open(
     let dirs = Arc::clone(&host.log_dirs);
     let kept = host.controller.image().undo().topic(id).cloned();
     let Some((topic, kept)) =
-        kept.and_then(|it| Some((exported_config(&it, &host.config.get())?, it)))
+        kept.and_then(|kept| Some((exported_config(&kept, &host.config.get())?, kept)))
     else {
         return Ok(None);
     };
     let partition = TopicPartition::new(kept.name.clone(), index);
     let config = log_config(&topic, i64::MAX);
     let open = move || {
-        let opened = logs.iter().filter_map(|it| {
-            Some(dir_of(&dirs, it)?.open_kept(it, partition.clone(), config.clone()))
+        let opened = logs.iter().filter_map(|log| {
+            Some(dir_of(&dirs, log)?.open_kept(log, partition.clone(), config.clone()))
         });
         let all = opened.collect::<Result<Vec<_>, _>>();
-        all.map(|all| all.into_iter().max_by_key(|it| end_of(it, None)))
+        all.map(|all| all.into_iter().max_by_key(|log| end_of(log, None)))
     };
     let log = host
         .io

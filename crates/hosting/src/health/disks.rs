@@ -107,7 +107,8 @@ pub(super) async fn can_write(host: &Host) -> bool {
         .dirs
         .clone();
     let dirs = host.log_dirs.all().iter().zip(verdicts);
-    let good = dirs.filter(|(dir, it)| !it.is_bad() && !dir.is_offline() && !is_slow(host, dir));
+    let good =
+        dirs.filter(|(dir, verdict)| !verdict.is_bad() && !dir.is_offline() && !is_slow(host, dir));
     let checks = good.map(|(dir, _)| {
         let dir = Arc::clone(dir);
         host.io.run(move || dir.poll_disk_full())

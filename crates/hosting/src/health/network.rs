@@ -49,7 +49,8 @@ pub(super) async fn watch(host: &Host, peer_brokers: &dyn PeerBrokers) {
             Ordering::Relaxed,
         );
         let is_on = hysteresis.observe(failures >= MIN_FAILURES, host.clock.monotonic_ms());
-        let set = |it: &mut Verdict| std::mem::replace(&mut it.is_unreachable, is_on) != is_on;
+        let set =
+            |verdict: &mut Verdict| std::mem::replace(&mut verdict.is_unreachable, is_on) != is_on;
         broker_context.health.verdict.send_if_modified(set);
     }
 }

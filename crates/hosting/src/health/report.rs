@@ -57,7 +57,7 @@ async fn confirm_disk_fault(host: &Host, peer_brokers: &dyn PeerBrokers) -> bool
     let answers: FuturesUnordered<_> = others
         .map(|id| peer_brokers.ask(id, Question::Disks))
         .collect();
-    let can_write = |it| async move { it == Ok(Answer::Disks { can_write: true }) };
+    let can_write = |answer| async move { answer == Ok(Answer::Disks { can_write: true }) };
     answers.any(can_write).await && disks::has_fault_now(host)
 }
 
@@ -66,14 +66,20 @@ fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHe
         verdict.is_disk_hanging() && host.replicas.broker_context().health.is_image_stuck();
     let has_good_disk = is_disk_confirmed && !is_stuck && {
         let mut dirs = host.log_dirs.all().iter().zip(&verdict.dirs);
-        dirs.any(|(dir, it)| !dir.is_offline() && !it.is_bad())
+        dirs.any(|(dir, verdict)| !dir.is_offline() && !verdict.is_bad())
     };
     let on_bad_disks = has_good_disk.then(|| {
-        let is_bad =
-            |path: &std::path::Path| verdict.dirs.iter().any(|it| it.is_bad() && it.path == path);
+        let is_bad = |path: &std::path::Path| {
+            verdict
+                .dirs
+                .iter()
+                .any(|dir| dir.is_bad() && dir.path == path)
+        };
         let partitions = host.replicas.led_and_followed();
-        let on_bad = partitions.iter().filter(|it| is_bad(&it.log.log_dir()));
-        on_bad.map(|it| it.identity()).collect()
+        let on_bad = partitions
+            .iter()
+            .filter(|partition| is_bad(&partition.log.log_dir()));
+        on_bad.map(|partition| partition.identity()).collect()
     });
     BrokerHealth {
         is_disk_full: is_disk_confirmed && verdict.is_disk_full(),
@@ -91,7 +97,11 @@ fn log_change(host: &Host, logged: &mut Vec<&'static str>, health: &BrokerHealth
         (health.has_no_bucket, "no_bucket"),
         (health.is_unreachable, "unreachable"),
     ];
-    let reasons: Vec<_> = reasons.iter().filter(|it| it.0).map(|it| it.1).collect();
+    let reasons: Vec<_> = reasons
+        .iter()
+        .filter(|reason| reason.0)
+        .map(|reason| reason.1)
+        .collect();
     if reasons == *logged {
         return;
     }

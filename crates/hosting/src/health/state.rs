@@ -107,7 +107,7 @@ mod tests {
             state
                 .store_answers
                 .lock()
-                .extend(answer.map(|it| (BrokerId(2), it)));
+                .extend(answer.map(|answer| (BrokerId(2), answer)));
             state.may_upload_instead(BrokerId(2), store)
         };
         let says = |has_bucket, has_room| {

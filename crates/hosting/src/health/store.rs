@@ -91,7 +91,7 @@ pub(super) async fn watch(host: &Host) {
         if was_down && !is_down {
             // Their next attempt shows whether the outage was the only cause.
             for p in host.replicas.led() {
-                p.with_jobs(Kind::Tiering, |it| it.forgive(Kind::Tiering));
+                p.with_jobs(Kind::Tiering, |jobs| jobs.forgive(Kind::Tiering));
             }
         }
         broker_context.pressures.lock().store = if is_down { Store::Down } else { Store::Up };
@@ -118,7 +118,8 @@ pub(super) async fn compare(host: &Host, peer_brokers: &dyn PeerBrokers) {
     let mut down_since_ms = None;
     let judge = |hysteresis: &mut Hysteresis, is_alone| {
         let is_on = hysteresis.observe(is_alone, host.clock.monotonic_ms());
-        let set = |it: &mut Verdict| std::mem::replace(&mut it.has_no_bucket, is_on) != is_on;
+        let set =
+            |verdict: &mut Verdict| std::mem::replace(&mut verdict.has_no_bucket, is_on) != is_on;
         health.verdict.send_if_modified(set);
     };
     let mut next_survey = host.clock.instant();
@@ -132,7 +133,8 @@ pub(super) async fn compare(host: &Host, peer_brokers: &dyn PeerBrokers) {
         if !is_down && !is_above_watermark(host) {
             health.store_answers.lock().clear();
         } else if host.clock.instant() >= next_survey {
-            let is_lasting = down_since_ms.is_some_and(|it| now_ms - it >= MIN_OUTAGE_MS);
+            let is_lasting =
+                down_since_ms.is_some_and(|since_ms| now_ms - since_ms >= MIN_OUTAGE_MS);
             let has_other = survey(host, peer_brokers).await;
             // The store may have returned for all brokers, so test it again after their answers.
             is_alone = has_other && (is_alone || is_lasting && !has_returned(host).await);
@@ -145,7 +147,9 @@ pub(super) async fn compare(host: &Host, peer_brokers: &dyn PeerBrokers) {
 /// A broker that started during the outage needs some seconds to repeat its check of the bucket.
 async fn has_returned(host: &Host) -> bool {
     let deadline = host.clock.after(TEST_TIMEOUT);
-    while host.replicas.tier().is_some_and(|it| it.is_locked()) && host.clock.instant() < deadline {
+    while host.replicas.tier().is_some_and(|tier| tier.is_locked())
+        && host.clock.instant() < deadline
+    {
         host.clock.sleep(CHECK_INTERVAL).await;
     }
     passes_test(host).await

@@ -24,11 +24,13 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
         let holds = image
             .undo()
             .holds()
-            .map(|it| it.record)
-            .filter(|it| is_in_charge && !it.window.is_purging)
-            .filter(|it| image.topics().by_id(it.topic_id).is_some());
-        let holds: HashSet<_> = holds.map(|it| (it.topic_id, it.window.since_ms)).collect();
-        checked.retain(|it| holds.contains(it));
+            .map(|hold| hold.record)
+            .filter(|hold| is_in_charge && !hold.window.is_purging)
+            .filter(|hold| image.topics().by_id(hold.topic_id).is_some());
+        let holds: HashSet<_> = holds
+            .map(|hold| (hold.topic_id, hold.window.since_ms))
+            .collect();
+        checked.retain(|hold| holds.contains(hold));
         for hold @ (id, _) in holds.difference(&checked).copied().collect::<Vec<_>>() {
             let is_empty = match image.topics().by_id(id) {
                 Some(topic) if !is_tiered(host, &image, topic) => {
@@ -56,7 +58,10 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
 
 fn is_tiered(host: &Host, image: &Image, topic: &TopicImage) -> bool {
     let none = Overrides::new();
-    let overrides = image.configs().topic(topic.name()).map_or(&none, |it| it);
+    let overrides = image
+        .configs()
+        .topic(topic.name())
+        .map_or(&none, |overrides| overrides);
     TopicConfig::resolve_stored(overrides, &host.config.get(), TopicKind::User)
         .0
         .remote_storage_enable

@@ -49,14 +49,14 @@ impl Hiding {
     async fn commit(&self) {
         let mut found = std::mem::take(&mut *self.found.lock());
         found.retain(|(partition, retention, _)| lowered_retention(partition) == Some(*retention));
-        let records: Vec<_> = found.into_iter().map(|it| it.2).collect();
+        let records: Vec<_> = found.into_iter().map(|entry| entry.2).collect();
         if records.is_empty() {
             return;
         }
         match self.metadata.undo(Undo::Hide(records.clone())).await {
             Ok(()) => records
                 .iter()
-                .for_each(|it| log(&self.metadata.image(), it)),
+                .for_each(|record| log(&self.metadata.image(), record)),
             Err(error) => tracing::debug!(%error, "cannot hide the records of a lowered retention"),
         }
     }
@@ -89,13 +89,13 @@ impl Work for Hiding {
         let holds = image
             .undo()
             .holds()
-            .filter(|it| !it.record.window.is_purging);
-        for topic in holds.filter_map(|it| image.topics().by_id(it.record.topic_id)) {
+            .filter(|hold| !hold.record.window.is_purging);
+        for topic in holds.filter_map(|hold| image.topics().by_id(hold.record.topic_id)) {
             let indexes = (0..).take(topic.partitions().len());
             let led = indexes.filter_map(|index| self.host.replicas.by_id(topic.id(), index).ok());
             for partition in led {
                 checked += 1;
-                if Search::of(&partition).is_some_and(|it| it.may_hide_more()) {
+                if Search::of(&partition).is_some_and(|search| search.may_hide_more()) {
                     due.push((partition, Need::default()));
                 }
             }
@@ -120,8 +120,9 @@ impl Work for Hiding {
 /// Returns the topic's retention while the bucket still keeps a longer one.
 fn lowered_retention(partition: &Partition) -> Option<Retention> {
     let settings = partition.settings();
-    Some(settings.topic.retention())
-        .filter(|it| settings.hold.is_some() && it.is_shorter_than(settings.bucket_retention()))
+    Some(settings.topic.retention()).filter(|retention| {
+        settings.hold.is_some() && retention.is_shorter_than(settings.bucket_retention())
+    })
 }
 
 /// The search for the offset at which a partition would start by now under its new retention.
@@ -142,8 +143,10 @@ impl Search {
         // The metadata may not have the last result yet.
         let last = partition
             .memory(Kind::Hiding)
-            .and_then(|it| it.downcast::<(Retention, Offset)>().ok());
-        let last = last.filter(|it| it.0 == retention).map_or(0, |it| it.1);
+            .and_then(|memory| memory.downcast::<(Retention, Offset)>().ok());
+        let last = last
+            .filter(|last| last.0 == retention)
+            .map_or(0, |last| last.1);
         let request = ExpireRequest {
             log_start_offset: range.start.max(last),
             retention_ms: retention.ms,
@@ -167,7 +170,7 @@ impl Search {
             .remote
             .retention()
             .known_start_after_expiry(&self.request, self.now_ms);
-        known.is_none_or(|it| it.min(self.range.end) > self.range.start)
+        known.is_none_or(|start| start.min(self.range.end) > self.range.start)
     }
 }
 

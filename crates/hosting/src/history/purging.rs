@@ -48,15 +48,18 @@ fn is_in_charge(host: &Host, image: &Image) -> bool {
 
 fn topic_of(image: &Image, key: UndoKey) -> (TopicId, String) {
     let (UndoKey::Topic(id) | UndoKey::Retention(id)) = key;
-    let name = image.topics().by_id(id).map(|it| it.name());
-    let name = name.or_else(|| image.undo().topic(id).map(|it| &it.name));
+    let name = image.topics().by_id(id).map(|topic| topic.name());
+    let name = name.or_else(|| image.undo().topic(id).map(|kept| &kept.name));
     (id, name.map_or_else(|| id.to_string(), ToString::to_string))
 }
 
 fn since_ms(image: &Image, key: UndoKey) -> Option<i64> {
     match key {
-        UndoKey::Topic(id) => image.undo().topic(id).map(|it| it.window.since_ms),
-        UndoKey::Retention(id) => image.undo().hold(id).map(|it| it.record.window.since_ms),
+        UndoKey::Topic(id) => image.undo().topic(id).map(|kept| kept.window.since_ms),
+        UndoKey::Retention(id) => image
+            .undo()
+            .hold(id)
+            .map(|hold| hold.record.window.since_ms),
     }
 }
 
@@ -71,12 +74,15 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
         let open: Vec<_> = image
             .undo()
             .windows()
-            .filter(|it| !it.1.is_purging && !returned.contains(&image, it.0))
+            .filter(|entry| !entry.1.is_purging && !returned.contains(&image, entry.0))
             .collect();
         let seen = |(key, window): &(UndoKey, UndoWindow)| {
             let since_ms = window.since_ms;
             let Now { monotonic_ms, .. } = now;
-            let earlier = known.get(key).filter(|it| it.since_ms == since_ms).copied();
+            let earlier = known
+                .get(key)
+                .filter(|earlier| earlier.since_ms == since_ms)
+                .copied();
             (
                 *key,
                 earlier.unwrap_or(Seen {
@@ -86,7 +92,8 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
                 }),
             )
         };
-        (known, is_from_start) = (open.iter().map(seen).collect(), true);
+        known = open.iter().map(seen).collect();
+        is_from_start = true;
         let confirmed_ms = host
             .replicas
             .broker_context()
@@ -95,12 +102,12 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
         let is_due = |(key, window): &&(UndoKey, UndoWindow)| {
             known
                 .get(key)
-                .is_some_and(|it| is_over(*window, *it, now.monotonic_ms, confirmed_ms))
+                .is_some_and(|seen| is_over(*window, *seen, now.monotonic_ms, confirmed_ms))
         };
         let mut due = Vec::new();
         // Until the tier is unlocked, the metadata may be a backup whose changes were undone.
         if is_in_charge(host, &image) && !tier.is_locked() {
-            due.extend(open.iter().filter(is_due).map(|it| it.0));
+            due.extend(open.iter().filter(is_due).map(|entry| entry.0));
         }
         if due.is_empty() && !open.is_empty() {
             due = early(host, &image, open).await;
@@ -122,10 +129,10 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
     let why = if is_store_full(host).await {
         "the bucket is a directory on a full disk"
     } else {
-        open.retain(|it| matches!(it.0, UndoKey::Topic(_)) && is_in_charge(host, image));
-        open.sort_by_key(|it| it.1.since_ms);
-        let deleter = |it: &(UndoKey, UndoWindow)| {
-            let (UndoKey::Topic(id) | UndoKey::Retention(id)) = it.0;
+        open.retain(|entry| matches!(entry.0, UndoKey::Topic(_)) && is_in_charge(host, image));
+        open.sort_by_key(|entry| entry.1.since_ms);
+        let deleter = |entry: &(UndoKey, UndoWindow)| {
+            let (UndoKey::Topic(id) | UndoKey::Retention(id)) = entry.0;
             image.undo().topic(id).map_or("", |kept| &kept.deleted_by)
         };
         open = excess(open, MAX_KEPT_TOPICS, deleter);
@@ -135,7 +142,7 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
         let first: Vec<_> = open
             .iter()
             .take(10)
-            .map(|it| topic_of(image, it.0).1)
+            .map(|entry| topic_of(image, entry.0).1)
             .collect();
         tracing::warn!(
             topics = open.len(),
@@ -144,7 +151,7 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
             "purging records before the end of their undo window"
         );
     }
-    open.into_iter().map(|it| it.0).collect()
+    open.into_iter().map(|entry| entry.0).collect()
 }
 
 /// Returns the entries beyond `limit`: each time the first of the principal that has the most. A
@@ -159,12 +166,12 @@ fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &
         ranked.push((*rank, entry));
     }
     // Among equal ranks, the oldest entry ends first.
-    ranked.sort_by_key(|it| it.0);
+    ranked.sort_by_key(|ranked| ranked.0);
     ranked
         .into_iter()
         .rev()
         .take(count)
-        .map(|it| it.1)
+        .map(|ranked| ranked.1)
         .collect()
 }
 
@@ -192,8 +199,8 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
         let keys = image
             .undo()
             .windows()
-            .filter(|it| it.1.is_purging)
-            .map(|it| it.0);
+            .filter(|entry| entry.1.is_purging)
+            .map(|entry| entry.0);
         let keys: Vec<_> = keys
             .filter(|_| is_in_charge(host, &image) && !tier.is_locked())
             .collect();
@@ -246,8 +253,8 @@ async fn delete(
         let kept = image
             .undo()
             .topic(topic_id)
-            .filter(|it| it.source.is_none());
-        let partitions = (0..).take(kept.map_or(0, |it| it.leader_epochs.len()));
+            .filter(|kept| kept.source.is_none());
+        let partitions = (0..).take(kept.map_or(0, |kept| kept.leader_epochs.len()));
         let ids: Vec<_> = partitions.map(id).collect();
         let deleted = stream::iter(ids).map(|id| tier.delete_unled(id, host.clock.now_ms()));
         deleted
@@ -261,7 +268,12 @@ async fn delete(
         return Ok(image.undo().topic(topic_id).is_none());
     }
     // The leaders expire these records.
-    for (partition, offset) in image.undo().hold(topic_id).iter().flat_map(|it| &it.hidden) {
+    for (partition, offset) in image
+        .undo()
+        .hold(topic_id)
+        .iter()
+        .flat_map(|hold| &hold.hidden)
+    {
         let view = tier
             .open_partition(id(*partition), Leadership::default())
             .await?
@@ -288,10 +300,10 @@ mod tests {
             ("busy", 6),
         ];
         assert_eq!(
-            excess(entries.clone(), 4, |it| it.0),
+            excess(entries.clone(), 4, |entry| entry.0),
             [("busy", 2), ("busy", 4)]
         );
-        assert_eq!(excess(entries, 6, |it| it.0), []);
+        assert_eq!(excess(entries, 6, |entry| entry.0), []);
     }
 
     #[test]

@@ -27,13 +27,15 @@ pub enum Disposition {
 /// Removes the kept logs that `disposition` chooses.
 pub async fn release(host: &Host, disposition: impl Fn(&KeptLog) -> Disposition) {
     let tails = &host.replicas.tails;
-    let chosen = tails.all().into_iter().map(|it| (disposition(&it), it));
-    let chosen: Vec<_> = chosen.filter(|it| it.0 != Disposition::Wait).collect();
+    let chosen = tails.all().into_iter().map(|log| (disposition(&log), log));
+    let chosen: Vec<_> = chosen
+        .filter(|entry| entry.0 != Disposition::Wait)
+        .collect();
     if chosen.is_empty() {
         return;
     }
     let _unused = tails.in_use.lock().await;
-    for (disposition, log) in chosen.into_iter().filter(|it| tails.remove(&it.1)) {
+    for (disposition, log) in chosen.into_iter().filter(|entry| tails.remove(&entry.1)) {
         let dirs = Arc::clone(&host.log_dirs);
         let is_unique = disposition == Disposition::SetAside;
         let remove =
@@ -58,7 +60,7 @@ pub(super) async fn run(host: &Host) {
         let short = move || {
             Vec::from_iter(
                 dirs.online()
-                    .filter(|it| it.is_full() || it.bytes_above(percent) > 0)
+                    .filter(|dir| dir.is_full() || dir.bytes_above(percent) > 0)
                     .cloned(),
             )
         };
@@ -96,11 +98,11 @@ fn disposition(image: &Image, log: &KeptLog) -> Disposition {
     }
     let first_epoch = rewind_history
         .restored(id)
-        .and_then(|it| it.leader_epochs.get(usize::try_from(log.index).ok()?));
+        .and_then(|restored| restored.leader_epochs.get(usize::try_from(log.index).ok()?));
     let rewind = rewind_history
         .last_rewind(id, log.index)
-        .filter(|it| Some(&it.leader_epoch) >= first_epoch);
-    match rewind.and_then(|it| it.report.as_ref()) {
+        .filter(|rewind| Some(&rewind.leader_epoch) >= first_epoch);
+    match rewind.and_then(|rewind| rewind.report.as_ref()) {
         // The metadata is from before the deletion.
         _ if first_epoch.is_none() => Disposition::SetAside,
         Some(report) if report.is_whole && report.known_end >= log.end => Disposition::Delete,

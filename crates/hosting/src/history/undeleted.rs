@@ -26,7 +26,10 @@ pub(super) struct Undeleted {
 
 impl Undeleted {
     pub(super) fn contains(&self, image: &Image, key: UndoKey) -> bool {
-        kept(image, key).is_some_and(|it| self.windows.contains(&(it.topic_id, it.window.since_ms)))
+        kept(image, key).is_some_and(|topic| {
+            self.windows
+                .contains(&(topic.topic_id, topic.window.since_ms))
+        })
     }
 
     /// Returns those of the `due` windows that may end. A topic waits if the store fails.
@@ -84,7 +87,7 @@ async fn was_undeleted(
     let checks = stream::iter(epochs).map(|(partition, epoch)| async move {
         if cut
             .log(kept.topic_id, partition)
-            .is_some_and(|it| it.last_epoch > epoch || it.leader_epoch > Some(epoch))
+            .is_some_and(|log| log.last_epoch > epoch || log.leader_epoch > Some(epoch))
         {
             return Ok(true);
         }

@@ -123,7 +123,9 @@ impl BrokerContext {
     /// Returns `true` if the broker is alive, in this rack, and able to read the bucket.
     pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
         let cluster = self.cluster.load();
-        let broker = cluster.broker(id).filter(|it| !it.health.has_no_bucket);
+        let broker = cluster
+            .broker(id)
+            .filter(|broker| !broker.health.has_no_bucket);
         broker.is_some_and(|broker| broker.is_alive() && broker.rack.as_deref() == Some(rack))
     }
 

@@ -41,7 +41,7 @@ impl Copies {
 
     /// Returns the copy, whatever its age.
     pub(crate) fn any(&self, key: Key) -> Option<Arc<ChainCopy>> {
-        self.get(key).map(|it| it.copy)
+        self.get(key).map(|held| held.copy)
     }
 
     pub(crate) fn set(&self, key: Key, held: Held) {
@@ -55,7 +55,10 @@ impl Copies {
     /// Forgets a copy that cannot be read, unless a newer one has replaced it.
     pub(crate) fn discard(&self, key: Key, copy: &Arc<ChainCopy>) {
         let mut held = self.held.lock();
-        if held.get(&key).is_some_and(|it| Arc::ptr_eq(&it.copy, copy)) {
+        if held
+            .get(&key)
+            .is_some_and(|held| Arc::ptr_eq(&held.copy, copy))
+        {
             held.remove(&key);
         }
     }
@@ -69,8 +72,8 @@ impl Copies {
         slack_ms: i64,
         now_ms: i64,
     ) -> bool {
-        let was_wrong = self.change(key, |it| {
-            it.led_since.take().is_some() && it.copy.facts != chain
+        let was_wrong = self.change(key, |held| {
+            held.led_since.take().is_some() && held.copy.facts != chain
         });
         let mut pauses = self.pauses.lock();
         if was_wrong == Some(true) {

@@ -93,7 +93,7 @@ impl ProduceThrottle {
     pub(crate) fn set(&self, source: Source, bytes_per_s: Option<u64>, now: Duration) {
         let _changing = self.changing.lock();
         let mut limits = Vec::clone(&self.limits.load());
-        let known = limits.iter().position(|it| it.source == source);
+        let known = limits.iter().position(|limit| limit.source == source);
         let limit = known.map_or_else(|| Arc::new(Limit::new(source)), |at| limits.swap_remove(at));
         {
             let mut account = limit.account.lock();
@@ -102,7 +102,7 @@ impl ProduceThrottle {
             account.expires = bytes_per_s.map_or(Duration::ZERO, |_| now + LIFETIME);
         }
         limits.push(limit);
-        limits.retain(|it| it.account.lock().expires > now);
+        limits.retain(|limit| limit.account.lock().expires > now);
         self.limits.store(Arc::new(limits));
     }
 

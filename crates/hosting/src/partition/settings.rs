@@ -56,10 +56,8 @@ impl TopicSettings {
         let read_only = is_off.then(|| {
             let mut config = topic.clone();
             config.remote_storage_enable = broker.settings.remote_log_storage_system_enable;
-            (
-                config.remote_log_copy_disable,
-                config.cleanup_policy.compact,
-            ) = (true, false);
+            config.remote_log_copy_disable = true;
+            config.cleanup_policy.compact = false;
             Arc::new(config)
         });
         Arc::new(Self {
@@ -87,13 +85,14 @@ impl TopicSettings {
         let may_lose_them = self.topic.remote_log_delete_on_disable && !is_replicated;
         let read_only = self.read_only.as_ref();
         // Only a tiered log can hide the records of its chain, and show them again.
-        let is_held = |it: &TopicConfig| {
-            self.hold.is_some() && !self.ends_tiering && it.remote_storage_enable
+        let is_held = |config: &TopicConfig| {
+            self.hold.is_some() && !self.ends_tiering && config.remote_storage_enable
         };
         // K-4: a broker without a cold tier must not clean a log that will continue its chain.
         let needs_chain = depends_on_bucket
             || self.compacts_in_bucket && self.topic.cleanup_policy.compact && !self.ends_tiering;
-        let read_only = read_only.filter(|it| (needs_chain || is_held(it)) && !may_lose_them);
+        let read_only =
+            read_only.filter(|config| (needs_chain || is_held(config)) && !may_lose_them);
         read_only.unwrap_or(&self.topic)
     }
 
@@ -105,9 +104,12 @@ impl TopicSettings {
 
     /// Returns the retention that removes records from the bucket.
     pub(crate) fn bucket_retention(&self) -> Retention {
-        let hold = self.hold.as_ref().filter(|it| !it.record.window.is_purging);
+        let hold = self
+            .hold
+            .as_ref()
+            .filter(|hold| !hold.record.window.is_purging);
         let own = self.topic.retention();
-        hold.map_or(own, |it| own.longest(it.record.previous))
+        hold.map_or(own, |hold| own.longest(hold.record.previous))
     }
 
     /// Returns the offset below which a lowered retention has removed records, and whether that is final.
@@ -123,7 +125,8 @@ impl TopicSettings {
         log.rolls_early = id.topic.is_internal();
         if id.topic.as_str() == SHARE_GROUP_STATE_TOPIC {
             // Kafka gives this topic the policy `delete`, which would expire the state of idle queues here.
-            (log.compact, log.delete) = (true, false);
+            log.compact = true;
+            log.delete = false;
         }
         log.is_importing = self.is_importing;
         if self.cheap.local_retention_ms.is_some() {
@@ -133,7 +136,8 @@ impl TopicSettings {
         if log.remote && log.remote_copy_disabled && log.delete {
             // Retention on this disk also moves the start of the tiered records.
             let kept = self.bucket_retention();
-            (log.retention_ms, log.retention_bytes) = (kept.ms, kept.bytes);
+            log.retention_ms = kept.ms;
+            log.retention_bytes = kept.bytes;
         }
         log
     }

@@ -58,7 +58,7 @@ impl SuspectedDamage {
         let result = work(all.entry(key).or_default());
         if all
             .get(&key)
-            .is_some_and(|it| *it == PartitionDamage::default())
+            .is_some_and(|damage| *damage == PartitionDamage::default())
         {
             all.remove(&key);
         }
@@ -70,18 +70,19 @@ impl SuspectedDamage {
     }
 
     pub(crate) fn add_offsets(&self, key: Key, new: Range<Offset>) {
-        self.with(key, |it| {
-            let old = it.on_disk.take().unwrap_or(new.clone());
-            it.on_disk = Some(old.start.min(new.start)..old.end.max(new.end));
+        self.with(key, |damage| {
+            let old = damage.on_disk.take().unwrap_or(new.clone());
+            damage.on_disk = Some(old.start.min(new.start)..old.end.max(new.end));
         });
     }
 
     /// Adds an object, or renews its pin.
     pub(crate) fn add_object(&self, key: Key, object: &str, is_shared: bool, now_ms: i64) {
-        self.with(key, |it| {
-            if it.objects.len() < MAX_OBJECTS || it.objects.contains_key(object) {
-                let known = it.objects.entry(object.to_owned()).or_default();
-                (known.pinned_until_ms, known.is_shared) = (now_ms + PIN_MS, is_shared);
+        self.with(key, |damage| {
+            if damage.objects.len() < MAX_OBJECTS || damage.objects.contains_key(object) {
+                let known = damage.objects.entry(object.to_owned()).or_default();
+                known.pinned_until_ms = now_ms + PIN_MS;
+                known.is_shared = is_shared;
             }
         });
     }
@@ -89,11 +90,11 @@ impl SuspectedDamage {
     /// Returns the offset from which a log that starts at `local_start` must keep its records.
     pub(crate) fn pinned_from(&self, key: Key, local_start: Offset, now_ms: i64) -> Offset {
         let all = self.all.lock();
-        let objects = all.get(&key).into_iter().flat_map(|it| &it.objects);
-        let pinned = objects.filter(|it| now_ms < it.1.pinned_until_ms);
-        let bases = pinned.filter_map(|it| Some(SegmentName::of_key(it.0)?.base_offset));
+        let objects = all.get(&key).into_iter().flat_map(|damage| &damage.objects);
+        let pinned = objects.filter(|object| now_ms < object.1.pinned_until_ms);
+        let bases = pinned.filter_map(|object| Some(SegmentName::of_key(object.0)?.base_offset));
         bases
-            .filter(|it| *it >= local_start)
+            .filter(|base| *base >= local_start)
             .min()
             .unwrap_or(Offset::MAX)
     }

@@ -48,8 +48,11 @@ impl LocalAborts<'_> {
             }
         };
         // K-3: if the bucket has dropped a marker, its entry would hide the producer's later transactions.
-        let local = self.found.iter().filter(|it| it.last_offset >= cleaned_end);
-        found.extend(local.map(|it| (it.first_offset, it.producer_id)));
+        let local = self
+            .found
+            .iter()
+            .filter(|aborted| aborted.last_offset >= cleaned_end);
+        found.extend(local.map(|aborted| (aborted.first_offset, aborted.producer_id)));
         found.sort_unstable();
         found.dedup(); // some are in both tiers
         let aborted = |(first_offset, producer_id)| Aborted {
@@ -115,7 +118,7 @@ fn aborted_in_copy(
     }
     let listed = copy
         .aborted(offsets)
-        .map(|it| (it.first_offset, it.producer_id));
+        .map(|aborted| (aborted.first_offset, aborted.producer_id));
     (copy.has_objects() && facts.end >= local_start).then(|| (listed.collect(), facts.cleaned_end))
 }
 

@@ -30,14 +30,14 @@ pub(super) fn bucket_end(partition: &Partition) -> Offset {
         .may_have_cleaned_chain()
         .then(|| partition.chain().get())
         .flatten();
-    let cleaned_end = remote.map_or(0, |it| it.view().manifest().cleaned_end());
+    let cleaned_end = remote.map_or(0, |remote| remote.view().manifest().cleaned_end());
     cleaned_end.max(partition.log.local_log_start_offset())
 }
 
 /// Returns `true` if a read at `offset` needs the bucket, if only for a newer manifest.
 pub(super) fn needs_bucket(partition: &Partition, offset: Offset) -> bool {
     is_cold(partition, offset)
-        && usable_copy(partition, 0).is_none_or(|it| offset < it.facts.cleaned_end)
+        && usable_copy(partition, 0).is_none_or(|held| offset < held.facts.cleaned_end)
 }
 
 /// Like [`needs_bucket`], without regard to a copy of the chain.
@@ -54,7 +54,7 @@ pub(super) fn usable_copy(partition: &Partition, more_ms: i64) -> Option<Arc<Cha
         .then(|| partition.broker_context.copies.get(partition.identity()))??;
     let is_current = match partition.term_epoch() {
         Some(_) => (partition.chain().get())
-            .is_some_and(|it| ChainFacts::of(it.view().manifest()) == held.copy.facts),
+            .is_some_and(|remote| ChainFacts::of(remote.view().manifest()) == held.copy.facts),
         None => held.unconfirmed_since_ms.is_none() && is_recent_copy(partition, &held),
     };
     let has_waited =
@@ -74,7 +74,10 @@ pub(crate) fn is_recent_copy(partition: &Partition, held: &Held) -> bool {
         i64::MAX
     });
     (0..limit_ms).contains(&partition.clock.now_ms().saturating_sub(held.confirmed_ms))
-        || !held.is_outdated && held.led_since.is_some_and(|it| partition.has_led_since(it))
+        || !held.is_outdated
+            && held
+                .led_since
+                .is_some_and(|since| partition.has_led_since(since))
 }
 
 /// Makes [`bucket_end`] recent enough for a read at `offset`.
@@ -135,7 +138,7 @@ fn first_of_term(partition: &Partition) -> Offset {
     partition
         .replica()
         .term()
-        .map_or(Offset::MAX, |it| it.isr.start_offset())
+        .map_or(Offset::MAX, |term| term.isr.start_offset())
 }
 
 fn trusted_since_ms(partition: &Partition) -> i64 {

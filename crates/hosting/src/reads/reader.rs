@@ -121,7 +121,7 @@ impl<'p> Reader<'p> {
 
     fn copy_with(self, offset: Offset) -> Option<Arc<ChainCopy>> {
         cleaned::usable_copy(self.partition, 0)
-            .filter(|it| it.has_objects() && offset < it.facts.end)
+            .filter(|copy| copy.has_objects() && offset < copy.facts.end)
     }
 
     fn plan_in_log(self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {

@@ -49,7 +49,7 @@ impl ObjectRepair<'_> {
             if remote.scrubber().find_object(key).await?.is_none() {
                 return Ok(true);
             }
-            self.note(key, |it| it.confirmed = Some(stamp));
+            self.note(key, |suspect| suspect.confirmed = Some(stamp));
         }
         lineage::check(partition, remote, self.epoch)?;
         let offsets = object.offsets();
@@ -64,7 +64,7 @@ impl ObjectRepair<'_> {
             return Ok(true);
         }
         if !self.hand_over(&object, starts).await && !known.is_reported {
-            self.note(key, |it| it.is_reported = true);
+            self.note(key, |suspect| suspect.is_reported = true);
             tracing::error!(
                 partition = %partition.id, key, ?offsets, is_missing,
                 "an object is damaged or missing in the bucket, and no running replica has all its records: restore it from an earlier version"
@@ -76,7 +76,7 @@ impl ObjectRepair<'_> {
     fn note(&self, key: &str, change: impl FnOnce(&mut SuspectObject)) {
         let suspected_damage = &self.partition.broker_context.suspected_damage;
         let own = self.partition.identity();
-        suspected_damage.with(own, |it| it.objects.get_mut(key).map(change));
+        suspected_damage.with(own, |damage| damage.objects.get_mut(key).map(change));
     }
 
     /// Makes all replicas keep the object's records. Returns where the others' logs start.
@@ -94,7 +94,7 @@ impl ObjectRepair<'_> {
         for id in broker_context
             .others()
             .into_iter()
-            .filter(|it| members.replicas.contains(it))
+            .filter(|id| members.replicas.contains(id))
         {
             let question = Question::Damaged {
                 partition: partition.identity(),
@@ -120,7 +120,7 @@ impl ObjectRepair<'_> {
             .broker_context
             .others()
             .into_iter()
-            .filter(|it| members.replicas.contains(it))
+            .filter(|id| members.replicas.contains(id))
         {
             let _ = peer_brokers
                 .ask(id, Question::Intact(partition.identity(), key.to_owned()))
@@ -192,7 +192,7 @@ impl ObjectRepair<'_> {
         };
         for (successor, _) in starts
             .into_iter()
-            .filter(|it| it.1 <= self.live_start(entry))
+            .filter(|start| start.1 <= self.live_start(entry))
         {
             let request = HandOver {
                 partition: partition.identity(),

@@ -32,7 +32,7 @@ pub(crate) async fn repair(
     let mut search = Search {
         partition,
         io,
-        cut: partition.chain().tier().map(|it| NewestCut::new(it)),
+        cut: partition.chain().tier().map(|tier| NewestCut::new(tier)),
     };
     let mut left = Vec::new();
     for _ in 0..MAX_PASSES {
@@ -60,14 +60,14 @@ pub(crate) async fn repair(
                 .await?
             {
                 search.note_repair(&corrupt, "the newest cut");
-                left.retain(|it| it.0.damage != corrupt.damage);
+                left.retain(|other| other.0.damage != corrupt.damage);
             }
         }
         if left.len() == found {
             break;
         }
     }
-    left.retain(|it| it.0.damage.to > partition.log.log_start_offset());
+    left.retain(|entry| entry.0.damage.to > partition.log.log_start_offset());
     note_remaining(partition, &offsets, &left);
     Ok(left)
 }
@@ -77,19 +77,23 @@ fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Corr
     let known = partition
         .broker_context
         .suspected_damage
-        .with(partition.identity(), |it| {
-            let known = it.corrupt_ranges.clone();
-            it.corrupt_ranges
-                .retain(|it| it.end < searched.start || it.start >= searched.end);
+        .with(partition.identity(), |damage| {
+            let known = damage.corrupt_ranges.clone();
+            damage
+                .corrupt_ranges
+                .retain(|range| range.end < searched.start || range.start >= searched.end);
             let new: Vec<_> = left
                 .iter()
-                .map(|it| it.0.offsets())
-                .filter(|new| !it.corrupt_ranges.contains(new))
+                .map(|entry| entry.0.offsets())
+                .filter(|new| !damage.corrupt_ranges.contains(new))
                 .collect();
-            it.corrupt_ranges.extend(new);
+            damage.corrupt_ranges.extend(new);
             known
         });
-    for (corrupt, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
+    for (corrupt, is_lost) in left
+        .iter()
+        .filter(|entry| !known.contains(&entry.0.offsets()))
+    {
         let offsets = corrupt.offsets();
         let path = corrupt.path.display();
         let reason = &corrupt.damage.reason;
@@ -253,7 +257,7 @@ impl Search<'_> {
         let key = self.partition.identity();
         let members = partition.members();
         let peer_brokers = partition.broker_context.health.peer_brokers.get();
-        for id in members.replicas.iter().filter(|it| **it != members.me) {
+        for id in members.replicas.iter().filter(|id| **id != members.me) {
             let question = Question::Batches {
                 partition: key,
                 offsets: corrupt.offsets(),
@@ -320,8 +324,8 @@ impl Search<'_> {
                 let segments = partition.log.segments().statuses();
                 let end = segments
                     .iter()
-                    .map(|it| it.next_offset)
-                    .find(|it| *it >= to)
+                    .map(|segment| segment.next_offset)
+                    .find(|end| *end >= to)
                     .unwrap_or(to);
                 demand::free_below(partition, end);
                 if partition.replica().last_known_tiered_end() >= end && self.drop_below(end).await
@@ -346,6 +350,8 @@ impl Search<'_> {
             log.appender().roll_below(end, now_ms)?;
             log.retention().delete_local_below(end, now_ms)
         });
-        dropped.await.is_ok_and(|it| it.deleted_segments > 0)
+        dropped
+            .await
+            .is_ok_and(|outcome| outcome.deleted_segments > 0)
     }
 }

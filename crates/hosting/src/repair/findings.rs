@@ -36,13 +36,17 @@ pub fn findings(host: &Host) -> Findings {
         let start = host
             .replicas
             .hosted_by_id(key)
-            .map_or(0, |it| it.log.local_log_start_offset());
-        suspected_damage.with(key, |it| {
-            all.on_disk += it.corrupt_ranges.iter().filter(|it| it.end > start).count();
-            all.in_bucket += it
+            .map_or(0, |partition| partition.log.local_log_start_offset());
+        suspected_damage.with(key, |damage| {
+            all.on_disk += damage
+                .corrupt_ranges
+                .iter()
+                .filter(|range| range.end > start)
+                .count();
+            all.in_bucket += damage
                 .objects
                 .values()
-                .filter(|it| leads && it.confirmed.is_some())
+                .filter(|object| leads && object.confirmed.is_some())
                 .count();
         });
     }

@@ -31,23 +31,26 @@ pub(super) async fn of_cut(
         .await?
         .cut
         .log(id, index)
-        .map_or(&[][..], |it| &it.pieces);
+        .map_or(&[][..], |log| &log.pieces);
     let needed = pieces
         .iter()
-        .filter(|it| it.next_offset > offsets.start && it.base_offset < offsets.end);
+        .filter(|piece| piece.next_offset > offsets.start && piece.base_offset < offsets.end);
     for piece in needed {
         let mut own = match cut.catalogue.get_piece(piece).await {
             Err(error) if error.is_loss() => return Ok(None),
             read => read?,
         };
-        own.retain(|it| it.header().last_offset() >= offsets.start);
-        bytes += own.iter().map(|it| it.size_in_bytes() as u64).sum::<u64>();
+        own.retain(|batch| batch.header().last_offset() >= offsets.start);
+        bytes += own
+            .iter()
+            .map(|batch| batch.size_in_bytes() as u64)
+            .sum::<u64>();
         batches.extend(own);
         if bytes > corrupt.size_in_bytes() + SPARE_BYTES {
             break;
         }
     }
-    Ok(Some(batches).filter(|it| !it.is_empty()))
+    Ok(Some(batches).filter(|batches| !batches.is_empty()))
 }
 
 /// What the cut offers for a corrupt range that compaction has made smaller than its copy.
@@ -72,7 +75,7 @@ pub(super) async fn refill(
     };
     let log = newest.cut.log(id, index);
     let Some(log) =
-        log.filter(|it| it.content == Content::Compacted && it.end_offset >= offsets.end)
+        log.filter(|log| log.content == Content::Compacted && log.end_offset >= offsets.end)
     else {
         return Refilled::Impossible;
     };
@@ -80,7 +83,7 @@ pub(super) async fn refill(
         for piece in log
             .pieces
             .iter()
-            .filter(|it| it.next_offset > offsets.start)
+            .filter(|piece| piece.next_offset > offsets.start)
         {
             if piece.base_offset >= offsets.end && refill.is_decided() {
                 break;
@@ -92,7 +95,9 @@ pub(super) async fn refill(
             };
             let step = if is_scan { Refill::scan } else { Refill::take };
             let done = io.run(move || {
-                let done = batches.into_iter().try_for_each(|it| step(&mut refill, it));
+                let done = batches
+                    .into_iter()
+                    .try_for_each(|batch| step(&mut refill, batch));
                 done.map(|()| refill)
             });
             match done.await {
@@ -127,7 +132,7 @@ pub(super) async fn of_chain(
     {
         let read = async {
             let entry = view.segment_for_offset(at).await?;
-            match entry.is_some_and(|it| !it.is_gap()) {
+            match entry.is_some_and(|entry| !entry.is_gap()) {
                 true => remote
                     .reader()
                     .read_range(at..end, 1 << 20, true)
@@ -139,7 +144,9 @@ pub(super) async fn of_chain(
         match read.await {
             Ok(Some(read)) if read.end_offset > at => {
                 at = read.end_offset;
-                read.parts.iter().for_each(|it| parts.extend_from_slice(it));
+                read.parts
+                    .iter()
+                    .for_each(|part| parts.extend_from_slice(part));
             }
             Err(error) if error.damaged_key().is_none() && !error.is_gone() => return Err(error),
             _ => return Ok(None),

@@ -66,12 +66,12 @@ pub(crate) fn intact(host: &Host, key: Key, object: &str) {
     if let Some(partition) = host
         .replicas
         .hosted_by_id(key)
-        .filter(|it| it.term_epoch().is_none())
+        .filter(|partition| partition.term_epoch().is_none())
     {
         partition
             .broker_context
             .suspected_damage
-            .with(key, |it| it.objects.remove(object));
+            .with(key, |damage| damage.objects.remove(object));
     }
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn listed(host: &Host, listings: Vec<(Key, Vec<u32>)>) {
             partition
                 .broker_context
                 .suspected_damage
-                .with(key, |it| it.listing = Some(listing));
+                .with(key, |damage| damage.listing = Some(listing));
             partition.ask_for(Kind::Repair);
         }
     }

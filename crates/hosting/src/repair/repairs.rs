@@ -40,12 +40,12 @@ impl Work for Repairs {
             match replicas.hosted_by_id(key) {
                 Some(partition) => scan
                     .due
-                    .extend(self.need(&partition).map(|it| (partition, it))),
+                    .extend(self.need(&partition).map(|need| (partition, need))),
                 None if replicas.is_assigned(key) => {}
                 None => replicas
                     .broker_context()
                     .suspected_damage
-                    .with(key, |it| *it = PartitionDamage::default()),
+                    .with(key, |damage| *damage = PartitionDamage::default()),
             }
         }
         scan
@@ -56,12 +56,15 @@ impl Work for Repairs {
         partition
             .broker_context
             .suspected_damage
-            .with(partition.identity(), |it| {
-                let is_urgent = it.on_disk.is_some()
-                    || !it.corrupt_ranges.is_empty()
-                    || it.objects.values().any(|it| leads || !it.is_shared);
+            .with(partition.identity(), |damage| {
+                let is_urgent = damage.on_disk.is_some()
+                    || !damage.corrupt_ranges.is_empty()
+                    || damage
+                        .objects
+                        .values()
+                        .any(|object| leads || !object.is_shared);
                 let rank = i64::from(!is_urgent);
-                (is_urgent || it.listing.is_some()).then_some(Need {
+                (is_urgent || damage.listing.is_some()).then_some(Need {
                     rank,
                     is_heavy: false,
                 })
@@ -101,20 +104,24 @@ enum Left {
 async fn repair_log(partition: &Partition, io: &Pool) -> Left {
     let suspected_damage = &partition.broker_context.suspected_damage;
     let key = partition.identity();
-    let mut ranges = suspected_damage.with(key, |it| {
-        [it.corrupt_ranges.clone(), Vec::from_iter(it.on_disk.take())].concat()
+    let mut ranges = suspected_damage.with(key, |damage| {
+        [
+            damage.corrupt_ranges.clone(),
+            Vec::from_iter(damage.on_disk.take()),
+        ]
+        .concat()
     });
-    ranges.sort_by_key(|it| it.start);
+    ranges.sort_by_key(|range| range.start);
     let Some(first) = ranges.first() else {
         return Left::Nothing;
     };
-    let Some(end) = ranges.iter().map(|it| it.end).max() else {
+    let Some(end) = ranges.iter().map(|range| range.end).max() else {
         return Left::Nothing;
     };
     let offsets = first.start..end.saturating_add(1);
     match disk::repair(partition, io, offsets.clone()).await {
         Ok(left) if left.is_empty() => Left::Nothing,
-        Ok(left) if left.iter().all(|it| it.1) => Left::Lost,
+        Ok(left) if left.iter().all(|entry| entry.1) => Left::Lost,
         Ok(_) => Left::Waiting,
         Err(error) => {
             tracing::debug!(partition = %partition.id, %error, "cannot repair the log yet");
@@ -128,8 +135,9 @@ async fn repair_log(partition: &Partition, io: &Pool) -> Left {
 async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringError> {
     let suspected_damage = &partition.broker_context.suspected_damage;
     let key = partition.identity();
-    let (listing, has_objects) =
-        suspected_damage.with(key, |it| (it.listing.take(), !it.objects.is_empty()));
+    let (listing, has_objects) = suspected_damage.with(key, |damage| {
+        (damage.listing.take(), !damage.objects.is_empty())
+    });
     let chain = partition.chain();
     let Some(epoch) = partition.term_epoch() else {
         return Ok(tell_leader(partition).await);
@@ -151,10 +159,10 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
         io,
     };
     let mut result = Ok(true);
-    for (object, known) in suspected_damage.with(key, |it| it.objects.clone()) {
+    for (object, known) in suspected_damage.with(key, |damage| damage.objects.clone()) {
         match object_repair.repair(&object, &known).await {
             Ok(true) => {
-                suspected_damage.with(key, |it| it.objects.remove(&object));
+                suspected_damage.with(key, |damage| damage.objects.remove(&object));
                 object_repair.unpin(&object).await;
             }
             // One object must not keep the others from their repair.
@@ -168,11 +176,11 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
 async fn tell_leader(partition: &Partition) -> bool {
     let broker_context = &partition.broker_context;
     let key = partition.identity();
-    let leader = partition.replica().followed_leader().map(|it| it.0);
+    let leader = partition.replica().followed_leader().map(|leader| leader.0);
     let objects = broker_context
         .suspected_damage
-        .with(key, |it| it.objects.clone());
-    for (object, _) in objects.into_iter().filter(|it| !it.1.is_shared) {
+        .with(key, |damage| damage.objects.clone());
+    for (object, _) in objects.into_iter().filter(|object| !object.1.is_shared) {
         let Some(leader) = leader else {
             return false;
         };

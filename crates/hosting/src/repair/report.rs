@@ -31,7 +31,7 @@ pub(crate) fn suspect_object(partition: &Partition, error: &TieringError) {
 pub(crate) fn pinned_from(partition: &Partition) -> Offset {
     // An object that has the log start needs only the records from there on.
     let start = Some(partition.log.local_log_start_offset())
-        .filter(|it| *it > partition.log.log_start_offset())
+        .filter(|start| *start > partition.log.log_start_offset())
         .unwrap_or(0);
     let now_ms = partition.clock.monotonic_ms();
     partition

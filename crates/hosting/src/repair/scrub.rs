@@ -68,9 +68,9 @@ impl Scrub {
             damaged: Vec::new(),
         };
         for key in suspected_damage.keys() {
-            suspected_damage.with(key, |it| {
+            suspected_damage.with(key, |damage| {
                 now.damaged
-                    .extend(it.objects.keys().map(|it| (key, it.clone())))
+                    .extend(damage.objects.keys().map(|object| (key, object.clone())))
             });
         }
         now.damaged.sort_unstable();
@@ -118,7 +118,7 @@ impl Work for Scrub {
         };
         let led = host.replicas.led().into_iter();
         let led: Vec<_> = led
-            .filter_map(|it| Some((it.chain().get()?.size_in_bytes(), it)))
+            .filter_map(|partition| Some((partition.chain().get()?.size_in_bytes(), partition)))
             .collect();
         let mut state = self.state.lock();
         let mut bytes = 0;
@@ -127,18 +127,17 @@ impl Work for Scrub {
         state
             .passes
             .retain(|key, _| host.replicas.is_assigned(*key));
-        for (size, partition) in led.into_iter().filter(|it| it.0 > 0) {
+        for (size, partition) in led.into_iter().filter(|entry| entry.0 > 0) {
             let first = Pass {
                 began_ms: now_ms,
                 full_ms: None,
                 next: None,
             };
             let pass = state.passes.entry(partition.identity()).or_insert(first);
-            (bytes, scan.checked) = (bytes + size, scan.checked + 1);
-            (oldest_ms, has_full) = (
-                oldest_ms.min(pass.full_ms.unwrap_or(pass.began_ms)),
-                has_full || pass.full_ms.is_some(),
-            );
+            bytes += size;
+            scan.checked += 1;
+            oldest_ms = oldest_ms.min(pass.full_ms.unwrap_or(pass.began_ms));
+            has_full = has_full || pass.full_ms.is_some();
             if pass.advance(interval_ms, now_ms) {
                 scan.due.push((partition, Need::default()));
             }
@@ -146,7 +145,7 @@ impl Work for Scrub {
         let storage = bytes as f64 * tier.prices().byte_month() * elapsed_ms as f64 / MONTH_MS;
         state
             .allowance
-            .earn(tier.fees().values().map(|it| it.total).sum(), storage);
+            .earn(tier.fees().values().map(|fees| fees.total).sum(), storage);
         *host
             .replicas
             .broker_context()
@@ -190,7 +189,7 @@ async fn check_next(
     let key = partition.identity();
     let view = remote.view();
     let change = |change: &dyn Fn(&mut Pass)| state.lock().passes.get_mut(&key).map(change);
-    let Some(at) = state.lock().passes.get(&key).and_then(|it| it.next) else {
+    let Some(at) = state.lock().passes.get(&key).and_then(|pass| pass.next) else {
         return Ok(false);
     };
     let entry = match view.segment_for_offset(at).await {
@@ -200,8 +199,8 @@ async fn check_next(
                 .manifest()
                 .sealed
                 .iter()
-                .find(|it| it.last_offset >= at);
-            change(&|it| it.next = list.map(|it| it.last_offset + 1));
+                .find(|list| list.last_offset >= at);
+            change(&|pass| pass.next = list.map(|list| list.last_offset + 1));
             return Ok(true);
         }
         entry => entry?,
@@ -247,7 +246,7 @@ async fn check_next(
                 .await;
         }
     }
-    change(&|it| it.next = Some(next));
+    change(&|pass| pass.next = Some(next));
     Ok(true)
 }
 

@@ -31,7 +31,7 @@ impl Saved {
 
     fn add(&mut self, words: &[&str]) -> Option<()> {
         let key = (words.get(1)?.parse().ok()?, words.get(2)?.parse().ok()?);
-        let number = |text: &str| text.parse().ok().filter(|it| *it >= 0);
+        let number = |text: &str| text.parse().ok().filter(|number| *number >= 0);
         match words {
             ["pass", _, _, began, full, next] => {
                 let pass = Pass {

@@ -35,7 +35,7 @@ pub async fn repair_unloaded(
     let corrupt_ranges: Vec<_> = corrupt_ranges.into_iter().flatten().flatten().collect();
     let is_one_epoch = corrupt_ranges
         .iter()
-        .filter(|it| it.is_about_epoch())
+        .filter(|corrupt| corrupt.is_about_epoch())
         .count()
         == 1;
     for corrupt in corrupt_ranges {
@@ -60,7 +60,8 @@ pub async fn repair_unloaded(
                 .await
                 .ok()
                 .flatten();
-            (has_answers, found) = (answer.is_some(), answer.flatten());
+            has_answers = answer.is_some();
+            found = answer.flatten();
         }
         match (found, own) {
             (Some(Fit::Exact(patch)), _) => write(id, corrupt, patch, io).await,
@@ -81,7 +82,7 @@ async fn find_copy(
     corrupt: &CorruptRange,
     io: &Pool,
 ) -> Option<Option<Fit>> {
-    let has_bytes = |it: &Fit| matches!(it, Fit::Exact(_) | Fit::Same);
+    let has_bytes = |fit: &Fit| matches!(fit, Fit::Exact(_) | Fit::Same);
     let in_cut = in_bucket::of_cut(cut, (topic_id, id.partition), corrupt)
         .await
         .ok()?;

@@ -21,9 +21,12 @@ impl ReplicaManager {
     pub(crate) fn is_assigned(&self, key: Key) -> bool {
         let (id, index) = key;
         let topics = self.index.load();
-        let topic = topics.names.get(&id).and_then(|it| topics.by_name.get(it));
-        let image = topic.and_then(|it| it.image.partition(index));
-        image.is_some_and(|it| it.replicas.contains(&self.node_id))
+        let topic = topics
+            .names
+            .get(&id)
+            .and_then(|name| topics.by_name.get(name));
+        let image = topic.and_then(|topic| topic.image.partition(index));
+        image.is_some_and(|image| image.replicas.contains(&self.node_id))
     }
 
     /// Returns the partitions that this broker leads and serves.

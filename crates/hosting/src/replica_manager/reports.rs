@@ -52,9 +52,9 @@ impl ReplicaManager {
             let topic = topics
                 .names
                 .get(&end.topic_id)
-                .and_then(|it| topics.by_name.get(it));
+                .and_then(|name| topics.by_name.get(name));
             let Some((topic, image)) =
-                topic.and_then(|it| Some((it, it.image.partition(end.partition)?)))
+                topic.and_then(|topic| Some((topic, topic.image.partition(end.partition)?)))
             else {
                 continue;
             };
@@ -121,7 +121,7 @@ impl ReplicaManager {
             .load()
             .by_name
             .values()
-            .filter(|it| it.is_replicated)
+            .filter(|topic| topic.is_replicated)
         {
             for index in topic.partitions.keys() {
                 let id = TopicPartition::new(topic.image.name().clone(), *index);
@@ -130,7 +130,7 @@ impl ReplicaManager {
                     Err(_) => self
                         .log_dirs
                         .log(&id, topic.image.id())
-                        .is_some_and(|it| it.is_offline()),
+                        .is_some_and(|log| log.is_offline()),
                 };
                 if is_offline || self.broken.lock().contains(&id) {
                     offline.push((topic.image.id(), *index));

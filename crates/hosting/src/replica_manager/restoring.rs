@@ -287,8 +287,10 @@ impl ReplicaManager {
             let rewind_history = self.broker_context.rewind_history.lock();
             let last = rewind_history
                 .as_ref()
-                .and_then(|it| it.last_rewind(id, index));
-            last.is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= unclean)
+                .and_then(|history| history.last_rewind(id, index));
+            last.is_some_and(|rewind| {
+                rewind.report.is_some() && Some(rewind.leader_epoch) >= unclean
+            })
         };
         local.and_then(|log| log.epochs().latest()) < unclean && (local.is_none() || !has_rewound())
     }
@@ -298,16 +300,16 @@ impl ReplicaManager {
         let last = match &*self.broker_context.rewind_history.lock() {
             Some(rewind_history) => rewind_history
                 .last_rewind(key.0, key.1)
-                .map(|it| (it.leader_epoch, it.report.is_some())),
+                .map(|rewind| (rewind.leader_epoch, rewind.report.is_some())),
             None => return false,
         };
         let unsettled_replicas = &self.broker_context.unsettled_replicas;
         // With other replicas, an unsettled one leads only after an unclean election.
         let is_unsettled = image.replicas.len() < 2 && unsettled_replicas.contains(key)
             || unsettled_replicas.distrusts_isr(key);
-        last.is_some_and(|it| !it.1)
-            || last.map(|it| it.0) < image.unclean_epoch()
-            || is_unsettled && last.is_none_or(|it| it.0 < image.leader_epoch)
+        last.is_some_and(|rewind| !rewind.1)
+            || last.map(|rewind| rewind.0) < image.unclean_epoch()
+            || is_unsettled && last.is_none_or(|rewind| rewind.0 < image.leader_epoch)
     }
 
     pub(crate) fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {

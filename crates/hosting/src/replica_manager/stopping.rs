@@ -22,9 +22,9 @@ impl ReplicaManager {
         resigned.retain(|partition| {
             let (topic_id, index) = partition.identity();
             let topic = image.topics().by_id(topic_id);
-            let now = topic.and_then(|it| it.partition(index));
-            let moved = now.filter(|it| it.leader != Some(self.node_id));
-            moved.is_some_and(|it| partition.resign_before(it.leader_epoch))
+            let now = topic.and_then(|topic| topic.partition(index));
+            let moved = now.filter(|state| state.leader != Some(self.node_id));
+            moved.is_some_and(|state| partition.resign_before(state.leader_epoch))
         });
         Applied {
             resigned,
@@ -107,16 +107,16 @@ impl ReplicaManager {
         image: &PartitionImage,
     ) -> bool {
         let end = log.log_end_offset();
-        let matched = old.filter(|it| {
-            it.isr.contains(&self.node_id)
-                || !it.state().original_replicas().contains(&self.node_id)
+        let matched = old.filter(|old| {
+            old.isr.contains(&self.node_id)
+                || !old.state().original_replicas().contains(&self.node_id)
         });
         let matched_in = matched
-            .map(|it| it.leader_epoch)
+            .map(|matched| matched.leader_epoch)
             .max(log.epochs().history().latest_before(end));
         let rewound_in = (self.broker_context.rewind_history.lock().as_ref())
-            .and_then(|it| it.last_rewind(log.topic_id(), log.partition().partition))
-            .map(|it| it.leader_epoch);
+            .and_then(|history| history.last_rewind(log.topic_id(), log.partition().partition))
+            .map(|rewind| rewind.leader_epoch);
         log.local_log_start_offset() < end && matched_in < rewound_in.max(image.unclean_epoch())
     }
 

@@ -137,8 +137,8 @@ impl<'p> Follower<'p> {
             .followed_leader()
             .filter(|_| replica.epoch_for_consumers().is_some());
         leader
-            .and_then(|it| replica.following_of(it))
-            .is_some_and(|it| it.committed <= end)
+            .and_then(|leader| replica.following_of(leader))
+            .is_some_and(|following| following.committed <= end)
     }
 
     /// Returns `true` if the follower's next log must continue the chain. `on_leader` is the leader's
@@ -193,9 +193,9 @@ impl<'p> Follower<'p> {
         let mut replica = self.partition.replica();
         let following = replica
             .followed_leader()
-            .filter(|it| it.0 == leader)
-            .and_then(|it| replica.following_of(it));
-        if following.is_some_and(|it| std::mem::take(&mut it.is_confirmed)) {
+            .filter(|followed| followed.0 == leader)
+            .and_then(|followed| replica.following_of(followed));
+        if following.is_some_and(|following| std::mem::take(&mut following.is_confirmed)) {
             drop(replica);
             self.partition.watchers.wake();
         }
@@ -370,7 +370,8 @@ impl<'p> Follower<'p> {
             replica.set_reported_tiered_end(tiered_end);
         }
         if let Some(following) = replica.following_of((position.leader, position.leader_epoch)) {
-            (following.committed, following.is_confirmed) = (offsets.high_watermark, true);
+            following.committed = offsets.high_watermark;
+            following.is_confirmed = true;
             following.has_matched = true;
         }
         Ok(())

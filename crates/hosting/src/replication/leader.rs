@@ -141,9 +141,12 @@ impl<'p> Leader<'p> {
     pub fn delete_in_all(
         wanted: &[(Arc<Partition>, Offset)],
     ) -> Vec<Result<Offset, PartitionError>> {
-        let begun = wanted
-            .iter()
-            .map(|(it, offset)| (Leader::of(it), Leader::of(it).begin_deletion(*offset)));
+        let begun = wanted.iter().map(|(partition, offset)| {
+            (
+                Leader::of(partition),
+                Leader::of(partition).begin_deletion(*offset),
+            )
+        });
         let begun: Vec<_> = begun.collect();
         begun
             .into_iter()
@@ -213,7 +216,8 @@ impl<'p> Leader<'p> {
         let term = replica.term_mut()?;
         let log_end = log.log_end_offset();
         let committed = log.high_watermark();
-        let proposal = partition.with_context(|it| term.isr.propose(log_end, committed, it));
+        let proposal =
+            partition.with_context(|context| term.isr.propose(log_end, committed, context));
         let leader_epoch = term.epoch();
         self.keep_tombstones(&term.isr);
         if has_committed {
@@ -244,7 +248,7 @@ impl<'p> Leader<'p> {
         let is_tiered = self.partition.config().remote_storage_enable;
         is_tiered
             .then(|| self.partition.log.segments().active_base_offset())
-            .filter(|it| *it >= offset.max(1))
+            .filter(|base| *base >= offset.max(1))
     }
 
     /// Returns the offset after the tiered records, or `None` if this leader does not know it.

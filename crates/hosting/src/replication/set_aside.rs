@@ -28,8 +28,8 @@ fn has_missed_rewind(partition: &Partition) -> bool {
     let rewind_history = partition.broker_context.rewind_history.lock();
     rewind_history
         .as_ref()
-        .and_then(|it| it.last_rewind(id, index))
-        .is_some_and(|it| Some(it.leader_epoch) > epoch)
+        .and_then(|history| history.last_rewind(id, index))
+        .is_some_and(|rewind| Some(rewind.leader_epoch) > epoch)
 }
 
 fn has_returned(partition: &Partition) -> bool {

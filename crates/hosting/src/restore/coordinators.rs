@@ -43,9 +43,12 @@ pub struct Answer {
 impl Answer {
     /// Returns a transaction's outcome, or `None` if its coordinator may be absent.
     pub fn outcome(&self, open: &OpenTransaction) -> Option<Outcome> {
-        let found = self.outcomes.iter().find(|it| it.0 == open.producer_id);
+        let found = self
+            .outcomes
+            .iter()
+            .find(|entry| entry.0 == open.producer_id);
         found
-            .map(|it| it.1)
+            .map(|entry| entry.1)
             .or(self.is_complete.then_some(Outcome::Forgotten))
     }
 }

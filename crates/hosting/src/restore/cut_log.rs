@@ -77,9 +77,9 @@ pub(super) async fn on_disk<T: Send + 'static>(
 
 /// Notes that the replica may lack records until it serves.
 pub(super) async fn mark_unsettled(host: &Host, queued: &Queued) -> Result<(), RestoreError> {
-    on_disk(host, queued, |host, it| {
+    on_disk(host, queued, |host, queued| {
         let unsettled_replicas = &host.replicas.broker_context().unsettled_replicas;
-        unsettled_replicas.add(&host.log_dirs, (it.topic_id, it.id.partition));
+        unsettled_replicas.add(&host.log_dirs, (queued.topic_id, queued.id.partition));
         Ok(())
     })
     .await
@@ -90,7 +90,7 @@ impl CutLoad<'_> {
     pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
         let end = end_of(&log);
         let exported = self.exported;
-        let tiered_end = self.tiered.as_ref().map_or(0, |it| it.next_offset);
+        let tiered_end = self.tiered.as_ref().map_or(0, |tiered| tiered.next_offset);
         if !is_ahead(exported, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
             if end.is_empty
@@ -148,7 +148,7 @@ impl CutLoad<'_> {
 
     fn check_chain(&self, layout: &Layout) -> Result<(), RestoreError> {
         let tiered = self.tiered.as_ref();
-        let is_empty = tiered.is_none_or(|it| it.log_start_offset >= it.next_offset);
+        let is_empty = tiered.is_none_or(|tiered| tiered.log_start_offset >= tiered.next_offset);
         check_chain(self.queued, layout, is_empty)
     }
 
@@ -163,7 +163,7 @@ impl CutLoad<'_> {
         let range = self
             .tiered
             .as_ref()
-            .map(|it| (it.log_start_offset, it.next_offset));
+            .map(|tiered| (tiered.log_start_offset, tiered.next_offset));
         let (start, tiered_end) = range.unwrap_or_default();
         let layout = self.layout(start, tiered_end);
         self.check_chain(&layout)?;
@@ -175,9 +175,10 @@ impl CutLoad<'_> {
                 .get_piece(piece)
                 .await?
                 .into_iter()
-                .map(|it| it.header());
-            let mut same = headers.filter(|it| Some(it.partition_leader_epoch) == end.epoch);
-            is_contained |= same.any(|it| it.next_offset() >= end.offset);
+                .map(|batch| batch.header());
+            let mut same =
+                headers.filter(|header| Some(header.partition_leader_epoch) == end.epoch);
+            is_contained |= same.any(|header| header.next_offset() >= end.offset);
         }
         let log = self
             .recreate(Arc::clone(log), &layout, !is_contained)
@@ -191,10 +192,10 @@ impl CutLoad<'_> {
         let mut is_joined = self
             .tiered
             .as_ref()
-            .is_some_and(|it| it.next_offset == end.offset);
+            .is_some_and(|tiered| tiered.next_offset == end.offset);
         let mut next = end.offset;
         let pieces = self.exported.pieces.iter();
-        let pieces = pieces.filter(|it| it.next_offset >= end.offset);
+        let pieces = pieces.filter(|piece| piece.next_offset >= end.offset);
         let is_whole = self
             .append(log, pieces, |header| {
                 if header.next_offset() <= end.offset {
@@ -221,7 +222,7 @@ impl CutLoad<'_> {
         if let Some(gap) = layout
             .missing_in_chain
             .clone()
-            .filter(|it| it.start > layout.log_start_offset)
+            .filter(|gap| gap.start > layout.log_start_offset)
         {
             let chain = &self.queued.chain;
             let epoch = self.queued.image.leader_epoch;
@@ -259,9 +260,9 @@ impl CutLoad<'_> {
         let tiered = self
             .tiered
             .clone()
-            .filter(|it| it.next_offset == next_offset);
+            .filter(|tiered| tiered.next_offset == next_offset);
         let (leader_epochs, producer_snapshot) = tiered
-            .map(|it| (it.leader_epochs, it.producer_snapshot))
+            .map(|tiered| (tiered.leader_epochs, tiered.producer_snapshot))
             .unwrap_or_default();
         let start = RemoteStart {
             next_offset,
@@ -271,16 +272,16 @@ impl CutLoad<'_> {
         };
         let copied_end = (!must_keep).then_some(layout.end_offset);
         let accepts_loss = self.accepts_loss;
-        on_disk(self.host, self.queued, move |host, it| {
-            let dir = host.log_dirs.dir_for(&it.id, it.topic_id)?;
+        on_disk(self.host, self.queued, move |host, queued| {
+            let dir = host.log_dirs.dir_for(&queued.id, queued.topic_id)?;
             let config = old.config();
             if let Some(folder) = remove_log(&host.log_dirs, &old, copied_end, accepts_loss)? {
                 tracing::error!(
-                    partition = %it.id, folder = %folder.display(),
+                    partition = %queued.id, folder = %folder.display(),
                     "the local log and the recovery catalogue have different records: continuing from the catalogue, the local records are set aside"
                 );
             }
-            let log = dir.create_log_at(it.id.clone(), it.topic_id, config, &start)?;
+            let log = dir.create_log_at(queued.id.clone(), queued.topic_id, config, &start)?;
             log.start().persist()?;
             Ok(log)
         })

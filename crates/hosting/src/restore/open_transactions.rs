@@ -32,8 +32,8 @@ pub async fn open_transactions(
     // As with unreadable batches, waiting brings no lost object back.
     let outage = searched
         .err()
-        .filter(|it| !it.is_gone() && !it.is_corruption());
-    Ok((all.into_iter().map(|it| it.open).collect(), outage))
+        .filter(|error| !error.is_gone() && !error.is_corruption());
+    Ok((all.into_iter().map(|search| search.open).collect(), outage))
 }
 
 struct Search {
@@ -49,7 +49,7 @@ async fn search_chain(
     all: &mut [Search],
 ) -> Result<(), TieringError> {
     let mut budget = SEARCH_BYTES;
-    while let Some(end) = all.iter().filter_map(|it| it.below).max()
+    while let Some(end) = all.iter().filter_map(|search| search.below).max()
         && end > start
         && budget > 0
     {
@@ -75,13 +75,13 @@ async fn search_chain(
                 end
             };
         }
-        for it in all.iter_mut() {
-            let Some(below) = it.below else { continue };
+        for search in all.iter_mut() {
+            let Some(below) = search.below else { continue };
             let found = markers.iter().rfind(|marker| {
-                marker.producer_id == it.open.producer_id && marker.base_offset < below
+                marker.producer_id == search.open.producer_id && marker.base_offset < below
             });
-            it.open.previous_marker_ms = found.map(|marker| marker.max_timestamp);
-            it.below = found.is_none().then_some(below.min(from));
+            search.open.previous_marker_ms = found.map(|marker| marker.max_timestamp);
+            search.below = found.is_none().then_some(below.min(from));
         }
     }
     Ok(())
@@ -108,7 +108,7 @@ fn search_log(log: &Log, unfinished_ms: i64) -> Vec<Search> {
         let below = find_markers(log, &mut open, &mut budget).ok().flatten();
         all.push(Search { open, below });
     }
-    all.sort_by_key(|it| it.open.first_offset);
+    all.sort_by_key(|search| search.open.first_offset);
     all
 }
 
@@ -120,23 +120,24 @@ fn find_markers(
 ) -> Result<Option<Offset>, LogError> {
     let first_offset = open.first_offset;
     let mut is_first = false;
-    let _ = headers(log, first_offset..first_offset + WINDOW, |it| {
-        if it.base_offset == first_offset {
-            (open.written_ms, is_first) = (it.max_timestamp, it.base_sequence == 0);
-        } else if it.attributes.is_control() {
-            open.later_marker_ms = Some(it.max_timestamp);
+    let _ = headers(log, first_offset..first_offset + WINDOW, |header| {
+        if header.base_offset == first_offset {
+            open.written_ms = header.max_timestamp;
+            is_first = header.base_sequence == 0;
+        } else if header.attributes.is_control() {
+            open.later_marker_ms = Some(header.max_timestamp);
         }
     });
     let mut end = first_offset;
     while end > log.local_log_start_offset() {
         let mut found = None;
-        headers(log, end - WINDOW..end, |it| {
-            *budget = budget.saturating_sub(it.size_in_bytes());
-            if it.attributes.is_control()
-                && it.producer_id == open.producer_id
-                && it.base_offset < end
+        headers(log, end - WINDOW..end, |header| {
+            *budget = budget.saturating_sub(header.size_in_bytes());
+            if header.attributes.is_control()
+                && header.producer_id == open.producer_id
+                && header.base_offset < end
             {
-                found = Some(it.max_timestamp);
+                found = Some(header.max_timestamp);
             }
         })?;
         if found.is_some() || *budget == 0 {

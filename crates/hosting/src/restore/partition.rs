@@ -88,8 +88,12 @@ fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
         return RewindReport::default();
     };
     let deleted_in = image.rewind_history().unserved_since(id, index);
-    let is_whole = deleted_in.is_some_and(|it| exported.is_final_in(it))
-        && exported.complete_ms >= image.rewind_history().restored(id).map(|it| it.deleted_ms)
+    let is_whole = deleted_in.is_some_and(|epoch| exported.is_final_in(epoch))
+        && exported.complete_ms
+            >= image
+                .rewind_history()
+                .restored(id)
+                .map(|restored| restored.deleted_ms)
         && log.log_end_offset() >= exported.end_offset;
     let point_ms = exported
         .complete_ms
@@ -113,7 +117,7 @@ async fn compare(
     let unsettled_replicas = &host.replicas.broker_context().unsettled_replicas;
     let key = (queued.topic_id, queued.id.partition);
     let accepts_loss = unsettled_replicas.accepts_loss();
-    let is_lost = local.as_ref().is_none_or(|it| it.log_end_offset() == 0);
+    let is_lost = local.as_ref().is_none_or(|log| log.log_end_offset() == 0);
     let is_unproven = host
         .replicas
         .is_unproven(key, local.as_deref(), &queued.image);
@@ -126,14 +130,15 @@ async fn compare(
         false => None,
     };
     if let Some(why) = found
-        .and_then(|it| it.damage.clone())
+        .and_then(|found| found.damage.clone())
         .filter(|_| is_lost && !accepts_loss)
     {
         return Err(RestoreError::Loss(why));
     }
-    let exported = found.and_then(|it| it.cut.log(key.0, key.1));
+    let exported = found.and_then(|found| found.cut.log(key.0, key.1));
     // What the partition must get back from the bucket.
-    let needed = exported.filter(|it| !accepts_loss && cut_log::is_ahead(it, local.as_deref(), 0));
+    let needed = exported
+        .filter(|exported| !accepts_loss && cut_log::is_ahead(exported, local.as_deref(), 0));
     let tiered = match continues_chain(queued, local.as_deref(), exported) {
         true => {
             if let Some(needed) = needed {
@@ -145,15 +150,15 @@ async fn compare(
     };
     // The pieces can have the transactions of a finished import.
     let may_have_transactions = host.controller.may_have_transactions(queued.topic_id)
-        || exported.is_some_and(|it| !it.pieces.is_empty());
+        || exported.is_some_and(|exported| !exported.pieces.is_empty());
     if let Some(tiered) = tiered
         .as_ref()
         .filter(|_| !accepts_loss && may_have_transactions)
     {
         check_producers(newest, local.as_deref(), exported, tiered).await?;
     }
-    let tiered = tiered.map(|it| it.accept(&queued.id));
-    let tiered_end = tiered.as_ref().map_or(0, |it| it.next_offset);
+    let tiered = tiered.map(|tiered| tiered.accept(&queued.id));
+    let tiered_end = tiered.as_ref().map_or(0, |tiered| tiered.next_offset);
     let mut log = open(host, queued, tiered.clone()).await?;
     if let Some(exported) = exported {
         // The semaphore is never closed.
@@ -172,14 +177,14 @@ async fn compare(
     if !accepts_loss {
         invariants::check_restored(cut_log::end_of(&log), exported, tiered_end)?;
     }
-    let report = found.map(|it| report(host, queued, &it.cut, &log));
+    let report = found.map(|found| report(host, queued, &found.cut, &log));
     Ok((log, report.unwrap_or_default()))
 }
 
 /// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
 /// say in that (H-1).
 fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&ExportedLog>) -> bool {
-    let content = exported.map(|it| it.content);
+    let content = exported.map(|exported| exported.content);
     let is_lost = local.is_none_or(|log| log.log_end_offset() == 0);
     let may_have_history = match content {
         Some(Content::Compacted) => false,
@@ -188,7 +193,7 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
     };
     queued.settings.may_have_chain()
         || local.is_some_and(|log| log.start().depends_on_bucket())
-        || exported.is_some_and(|it| it.tiered_end > it.log_start_offset)
+        || exported.is_some_and(|exported| exported.tiered_end > exported.log_start_offset)
         || is_lost && may_have_history
 }
 
@@ -205,7 +210,7 @@ async fn check_manifests(
         let range = ChainRange::of(&view, exported);
         let mut layout = Layout::of(exported, range, |_| false);
         let local_end = local.map_or(0, Log::log_end_offset);
-        layout.missing_in_chain.take_if(|it| it.end <= local_end);
+        layout.missing_in_chain.take_if(|gap| gap.end <= local_end);
         cut_log::check_chain(
             queued,
             &layout,
@@ -246,25 +251,25 @@ async fn open(
     queued: &Queued,
     start: Option<RemoteStart>,
 ) -> Result<Arc<Log>, RestoreError> {
-    on_disk(host, queued, move |host, it| {
+    on_disk(host, queued, move |host, queued| {
         let dirs = &host.log_dirs;
-        let topic = &it.settings.topic;
+        let topic = &queued.settings.topic;
         // If the topic drops records, the tiered ones are part of the log even if a gap follows.
         if topic.strandline_tier_outage_policy == OutagePolicy::Drop
-            && let Some(log) = dirs.log(&it.id, it.topic_id) && let Some(start) = &start
+            && let Some(log) = dirs.log(&queued.id, queued.topic_id) && let Some(start) = &start
             && !log.start().is_known()
         {
             log.start().restore(start.log_start_offset)?;
         }
         // An undeleted topic is expected to have no log.
-        if dirs.log(&it.id, it.topic_id).is_none() && let Some(start) = &start
-            && host.replicas.broker_context().unsettled_replicas.contains((it.topic_id, it.id.partition))
+        if dirs.log(&queued.id, queued.topic_id).is_none() && let Some(start) = &start
+            && host.replicas.broker_context().unsettled_replicas.contains((queued.topic_id, queued.id.partition))
         {
-            tracing::warn!(partition = %it.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");
+            tracing::warn!(partition = %queued.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");
         }
-        let config = it.settings.log(topic, &it.id);
+        let config = queued.settings.log(topic, &queued.id);
         let accepts_loss = host.replicas.broker_context().unsettled_replicas.accepts_loss();
-        chain_log::open_log(dirs, &it.id, it.topic_id, config, start, accepts_loss)
+        chain_log::open_log(dirs, &queued.id, queued.topic_id, config, start, accepts_loss)
     })
     .await
 }

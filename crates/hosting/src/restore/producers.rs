@@ -17,19 +17,19 @@ pub async fn need_of_producers(
     let Some(lost) = &end.lost_producers else {
         return Ok(None);
     };
-    let pieces = exported.map_or(&[][..], |it| &it.pieces);
+    let pieces = exported.map_or(&[][..], |exported| &exported.pieces);
     let known_end = pieces
         .last()
-        .map_or(0, |it| it.next_offset)
+        .map_or(0, |piece| piece.next_offset)
         .max(end.start.next_offset);
     // A cut shows nothing if it lacks un-tiered records, or is older than the last upload.
-    let mut may_have_marker = exported.is_none_or(|it| it.end_offset != known_end);
+    let mut may_have_marker = exported.is_none_or(|exported| exported.end_offset != known_end);
     let mut pieces = pieces.iter();
     while !may_have_marker && let Some(piece) = pieces.next() {
         let batches = catalogue.get_piece(piece).await?;
         may_have_marker = batches
             .iter()
-            .any(|it| it.header().attributes.is_transactional());
+            .any(|batch| batch.header().attributes.is_transactional());
     }
     Ok(may_have_marker.then(|| format!(
         "{lost}; without the open transactions that it lists, aborted records may be served as committed"

@@ -53,9 +53,9 @@ impl Compared {
             open.producer_id,
         );
         // A log that lacks its end may have an earlier transaction open.
-        let kept = kept.filter(|it| {
+        let kept = kept.filter(|kept| {
             self.report.is_whole
-                && (0..=1).contains(&(i32::from(it.producer_epoch) - i32::from(open.epoch)))
+                && (0..=1).contains(&(i32::from(kept.producer_epoch) - i32::from(open.epoch)))
         })?;
         Some(if kept.is_commit {
             Outcome::Committed
@@ -78,7 +78,7 @@ pub(super) async fn rewind(
     };
     if let Err(error) = host
         .controller
-        .rewind(all.iter().map(|it| it.record(None)).collect())
+        .rewind(all.iter().map(|compared| compared.record(None)).collect())
         .await
     {
         return failed(format!(
@@ -87,8 +87,8 @@ pub(super) async fn rewind(
     }
     let mut questions = Vec::new();
     let mut outages = Vec::new();
-    for it in all {
-        match question(host, it).await {
+    for compared in all {
+        match question(host, compared).await {
             Ok((question, outage)) => {
                 questions.push(question);
                 outages.push(outage);
@@ -99,12 +99,14 @@ pub(super) async fn rewind(
     let answers = coordinators.settle(questions.clone()).await;
     let mut results = Vec::new();
     let mut reports = Vec::new();
-    for (((it, question), answer), outage) in all.iter().zip(questions).zip(answers).zip(outages) {
-        let report = match require_store(host, it, outage).await {
-            Ok(()) => end_transactions(host, it, &question.open, answer).await,
+    for (((compared, question), answer), outage) in
+        all.iter().zip(questions).zip(answers).zip(outages)
+    {
+        let report = match require_store(host, compared, outage).await {
+            Ok(()) => end_transactions(host, compared, &question.open, answer).await,
             Err(error) => Err(error),
         };
-        results.push(report.map(|report| reports.push(it.record(Some(report)))));
+        results.push(report.map(|report| reports.push(compared.record(Some(report)))));
     }
     match host.controller.rewind(reports).await {
         Ok(()) => results,
@@ -116,22 +118,23 @@ pub(super) async fn rewind(
 
 async fn question(
     host: &Host,
-    it: &Compared,
+    compared: &Compared,
 ) -> Result<(Question, Option<TieringError>), RestoreError> {
-    let log = Arc::clone(&it.log);
-    let point_ms = it.report.recovery_point_ms;
+    let log = Arc::clone(&compared.log);
+    let point_ms = compared.report.recovery_point_ms;
     let read = move || {
         // Without a cut, the last record tells best when the log fell out of sync.
         let newest = (point_ms == 0)
             .then(|| log.time_lookup().max_timestamp_record().ok()?)
             .flatten();
-        newest.map_or(point_ms, |it| it.timestamp)
+        newest.map_or(point_ms, |record| record.timestamp)
     };
     let lost_since_ms = host.io.run(read).await?;
-    let (open, outage) = open_transactions(&host.io, &it.log, &it.queued.chain, point_ms).await?;
+    let (open, outage) =
+        open_transactions(&host.io, &compared.log, &compared.queued.chain, point_ms).await?;
     let question = Question {
-        partition: (it.queued.topic_id, it.queued.id.partition),
-        lost_since_ms: (!it.report.is_whole).then_some(lost_since_ms),
+        partition: (compared.queued.topic_id, compared.queued.id.partition),
+        lost_since_ms: (!compared.report.is_whole).then_some(lost_since_ms),
         open,
         is_serving: false,
     };
@@ -141,7 +144,7 @@ async fn question(
 /// Fails if the store has withheld a marker that tells two transactions apart.
 async fn require_store(
     host: &Host,
-    it: &Compared,
+    compared: &Compared,
     outage: Option<TieringError>,
 ) -> Result<(), RestoreError> {
     let accepts_loss = host
@@ -152,7 +155,7 @@ async fn require_store(
     let Some(error) = outage.filter(|_| !accepts_loss) else {
         return Ok(());
     };
-    super::cut_log::mark_unsettled(host, &it.queued).await?;
+    super::cut_log::mark_unsettled(host, &compared.queued).await?;
     Err(RestoreError::Unsettled(format!(
         "it waits for the object store to identify an open transaction ({error}): bring the store back, or risk a wrong outcome with 'strandline restore --accept-loss'"
     )))
@@ -160,16 +163,16 @@ async fn require_store(
 
 async fn end_transactions(
     host: &Host,
-    it: &Compared,
+    compared: &Compared,
     open: &[OpenTransaction],
     answer: Answer,
 ) -> Result<RewindReport, RestoreError> {
-    let queued = &it.queued;
+    let queued = &compared.queued;
     let image = host.controller.image();
     let stamp = image
         .rewind_history()
         .last_rewind(queued.topic_id, queued.id.partition)
-        .map_or(0, |it| it.stamp);
+        .map_or(0, |rewind| rewind.stamp);
     let may_guess = host
         .replicas
         .broker_context()
@@ -180,7 +183,7 @@ async fn end_transactions(
     let mut ends = Vec::new();
     let mut unknown = Vec::new();
     for open in open {
-        let outcome = it
+        let outcome = compared
             .kept_outcome(&image, open)
             .or_else(|| answer.outcome(open));
         if outcome.is_none() && !may_guess {
@@ -196,7 +199,7 @@ async fn end_transactions(
         ends.push((*open, outcome == Some(Outcome::Committed)));
     }
     if !ends.is_empty() {
-        append_markers(host, it, ends).await?;
+        append_markers(host, compared, ends).await?;
     }
     let Answer {
         lowered,
@@ -209,7 +212,7 @@ async fn end_transactions(
         fenced,
         torn,
         unknown,
-        ..it.report.clone()
+        ..compared.report.clone()
     };
     report.shorten();
     let RewindReport {
@@ -221,7 +224,7 @@ async fn end_transactions(
     } = &report;
     if lowered.len() + fenced.len() + torn.len() + unknown.len() > 0 {
         tracing::warn!(
-            partition = %queued.id, end = it.log.log_end_offset(), lowered_groups = ?lowered, aborted = ?fenced,
+            partition = %queued.id, end = compared.log.log_end_offset(), lowered_groups = ?lowered, aborted = ?fenced,
             may_lack_records = ?torn, aborted_without_outcome = ?unknown,
             "the partition continues from an earlier end: its groups and transactions are settled"
         );
@@ -232,11 +235,11 @@ async fn end_transactions(
 /// Ends transactions, each with `true` for a commit, and flushes the log.
 async fn append_markers(
     host: &Host,
-    it: &Compared,
+    compared: &Compared,
     ends: Vec<(OpenTransaction, bool)>,
 ) -> Result<(), RestoreError> {
-    let log = Arc::clone(&it.log);
-    on_disk(host, &it.queued, move |host, queued| {
+    let log = Arc::clone(&compared.log);
+    on_disk(host, &compared.queued, move |host, queued| {
         let producers = log.producers().entries();
         let epoch = queued.image.leader_epoch;
         let now_ms = host.clock.now_ms();
@@ -245,7 +248,7 @@ async fn append_markers(
             // The coordinator may repeat the marker, with its own epochs.
             let coordinator_epoch = producers
                 .get(&open.producer_id)
-                .map_or(0, |it| it.coordinator_epoch.max(0));
+                .map_or(0, |producer| producer.coordinator_epoch.max(0));
             let marker = EndTransactionMarker {
                 committed,
                 coordinator_epoch,
@@ -260,12 +263,12 @@ async fn append_markers(
         Ok(())
     })
     .await?;
-    let log = Arc::clone(&it.log);
+    let log = Arc::clone(&compared.log);
     host.io
         .run(move || log.flusher().flush_appended())
         .await??;
-    match it.log.written_end_offset() < it.log.log_end_offset() {
-        true => Err(LogError::DiskFull(it.log.log_dir()).into()),
+    match compared.log.written_end_offset() < compared.log.log_end_offset() {
+        true => Err(LogError::DiskFull(compared.log.log_dir()).into()),
         false => Ok(()),
     }
 }

@@ -93,7 +93,11 @@ async fn log_waiting(host: &Host) {
             .await;
         let mut waiting = host.replicas.waiting_for_restore();
         waiting.retain(|(_, obstacle)| *obstacle == Obstacle::Consent);
-        let first: Vec<_> = waiting.iter().take(10).map(|it| it.0.to_string()).collect();
+        let first: Vec<_> = waiting
+            .iter()
+            .take(10)
+            .map(|entry| entry.0.to_string())
+            .collect();
         if !waiting.is_empty() {
             tracing::error!(
                 partitions = waiting.len(),
@@ -130,7 +134,7 @@ pub async fn restore_waiting(
     waiting.sort_by_key(rank);
     for some in waiting
         .chunk_by(|a, b| rank(a) == rank(b))
-        .flat_map(|it| it.chunks(PARALLEL))
+        .flat_map(|same_rank| same_rank.chunks(PARALLEL))
     {
         for (id, done) in restore_some(host, coordinators, some, newest.as_ref()).await {
             let Err(error) = done else { continue };
@@ -196,7 +200,7 @@ async fn restore_some<'a>(
         match host
             .replicas
             .queued(id)
-            .map(|it| (it.image.leader_epoch, it))
+            .map(|queued| (queued.image.leader_epoch, queued))
         {
             None => obstacles.set(id, -1, &Ok(())),
             // Only an operator's command lets it continue.
@@ -212,9 +216,9 @@ async fn restore_some<'a>(
     let mut rewinding = Vec::new();
     for (key, compared) in futures::future::join_all(jobs).await {
         match compared {
-            Ok(it) if it.queued.must_rewind => {
+            Ok(compared) if compared.queued.must_rewind => {
                 keys.push(key);
-                rewinding.push(it);
+                rewinding.push(compared);
             }
             other => ready.push((key, other)),
         }
@@ -226,7 +230,7 @@ async fn restore_some<'a>(
             .zip(rewinding);
         ready.extend(
             keys.into_iter()
-                .zip(settled.map(|(result, it)| result.map(|()| it))),
+                .zip(settled.map(|(result, compared)| result.map(|()| compared))),
         );
     }
     for ((id, epoch), compared) in ready {

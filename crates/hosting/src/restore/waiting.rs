@@ -40,7 +40,7 @@ impl Obstacles {
     }
 
     pub(crate) fn of(&self, id: &TopicPartition) -> Obstacle {
-        let known = self.0.lock().get(id).map(|it| it.0.clone());
+        let known = self.0.lock().get(id).map(|entry| entry.0.clone());
         known.unwrap_or_else(|| Obstacle::Other("comparing its log with the bucket".to_owned()))
     }
 

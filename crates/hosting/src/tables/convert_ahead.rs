@@ -34,7 +34,7 @@ pub(crate) async fn convert(
     let mut worker = Arc::clone(&table.worker)
         .try_lock_owned()
         .ok()
-        .filter(|it| it.is_leader())?;
+        .filter(|worker| worker.is_leader())?;
     let source = range.clone();
     let mut batches = vec![0; range.slice.len];
     let batches = shared

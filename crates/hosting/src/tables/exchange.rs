@@ -35,7 +35,7 @@ impl Exchange {
         Arc::clone(
             self.tables
                 .entry(keys)
-                .or_insert_with_key(|it| TopicTable::new(lake.clone(), it.clone())),
+                .or_insert_with_key(|keys| TopicTable::new(lake.clone(), keys.clone())),
         )
     }
 }

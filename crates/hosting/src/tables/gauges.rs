@@ -53,7 +53,7 @@ impl Gauges {
             &metrics.bytes,
             &metrics.lag_seconds,
         ]
-        .map(|it| it.get_or_create(label).clone());
+        .map(|family| family.get_or_create(label).clone());
         Self {
             partition,
             exchange,
@@ -71,8 +71,8 @@ impl Gauges {
             state
                 .files
                 .iter()
-                .filter(|it| it.is_lost)
-                .map(|it| it.rows.cast_signed())
+                .filter(|file| file.is_lost)
+                .map(|file| file.rows.cast_signed())
                 .sum(),
         );
         self.bytes.set(state.size_in_bytes().cast_signed());
@@ -93,7 +93,7 @@ impl Gauges {
             .start;
         self.marks
             .front()
-            .is_none_or(|it| it.0 > first)
+            .is_none_or(|mark| mark.0 > first)
             .then_some(first)
     }
 
@@ -109,7 +109,7 @@ impl Gauges {
         let (start, progress) = self
             .progress
             .as_ref()
-            .map_or((tiered_end, &nothing), |it| (0, it));
+            .map_or((tiered_end, &nothing), |progress| (0, progress));
         let end = if is_on {
             partition.log().offsets().high_watermark
         } else {
@@ -117,18 +117,18 @@ impl Gauges {
         };
         let missing = progress.missing(start.max(partition.log().start().stored_offset())..end);
         self.offsets
-            .set(missing.iter().map(|it| it.end - it.start).sum());
+            .set(missing.iter().map(|range| range.end - range.start).sum());
         if tiered_end < end
             && self.marks.len() < MAX_MARKS
-            && self.marks.back().is_none_or(|it| it.0 < tiered_end)
+            && self.marks.back().is_none_or(|mark| mark.0 < tiered_end)
         {
             self.marks
                 .push_back((tiered_end, now_ms - partition.untiered_age_ms()));
         }
         let first = missing
             .iter()
-            .find(|it| it.end > progress.history_end)
-            .map(|it| it.start.max(progress.history_end));
+            .find(|range| range.end > progress.history_end)
+            .map(|range| range.start.max(progress.history_end));
         let has_iceberg = is_on && partition.config().strandline_table_iceberg_enable;
         let unregistered = self.first_unregistered(progress).filter(|_| has_iceberg);
         let first = first.into_iter().chain(unregistered).min();
@@ -138,14 +138,14 @@ impl Gauges {
         }
         let passed = first.map_or(self.marks.len(), |first| {
             self.marks
-                .partition_point(|it| it.0 <= first)
+                .partition_point(|mark| mark.0 <= first)
                 .saturating_sub(1)
         });
         self.marks.drain(..passed);
         self.set_seconds(
             self.marks
                 .front()
-                .map_or(0, |it| (now_ms - it.1).max(0) / 1000),
+                .map_or(0, |mark| (now_ms - mark.1).max(0) / 1000),
         );
     }
 

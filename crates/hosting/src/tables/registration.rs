@@ -65,11 +65,12 @@ impl Registration {
         {
             if std::mem::replace(&mut last_ticket, ticket) != ticket {
                 table.request_repair(must_recreate);
-                (settled, backoff) = (None, Backoff::new(BACKOFF));
+                settled = None;
+                backoff = Backoff::new(BACKOFF);
             }
             let versions: Vec<_> = states.iter().map(|(at, s)| (*at, s.version)).collect();
             let name = self.name();
-            name.iter().for_each(|it| table.set_name(it));
+            name.iter().for_each(|name| table.set_name(name));
             let inputs = Some((versions, settings, name, self.topic.round()));
             let mut wait = self.interval();
             idle += 1;
@@ -87,13 +88,15 @@ impl Registration {
                 match updated {
                     Ok(registered) => {
                         settled = inputs.filter(|_| !registered.has_more_work);
-                        (backoff, idle) = (Backoff::new(BACKOFF), 0);
+                        backoff = Backoff::new(BACKOFF);
+                        idle = 0;
                         let mut exchange = self.exchange.lock();
                         exchange.released_versions = registered.released_versions;
                         exchange.repairs.end_update(ticket, Ok(()));
                     }
                     Err(error) => {
-                        (settled, wait) = (None, backoff.next_delay());
+                        settled = None;
+                        wait = backoff.next_delay();
                         self.report(&error, backoff.attempts(), ticket).await;
                     }
                 }
@@ -115,7 +118,7 @@ impl Registration {
             .topic(image.topics().by_id(self.keys.topic_id)?.name().as_str())?;
         Some(
             own.get("strandline.table.iceberg.name")
-                .map_or("", |it| it.trim())
+                .map_or("", |name| name.trim())
                 .to_owned(),
         )
     }
@@ -132,11 +135,11 @@ impl Registration {
     fn note_registered(&self, table: &IcebergTable, states: &BTreeMap<i32, Arc<TableState>>) {
         let registered = states
             .iter()
-            .filter(|(index, it)| table.has_registered(**index, it.version));
+            .filter(|(index, state)| table.has_registered(**index, state.version));
         self.exchange
             .lock()
             .registered
-            .extend(registered.map(|(index, it)| (*index, it.done.clone())));
+            .extend(registered.map(|(index, state)| (*index, state.done.clone())));
     }
 
     fn inputs(&self) -> Option<Inputs> {
@@ -198,8 +201,11 @@ impl Registration {
     /// Returns the topics in their undo window. Their purge deletes their files.
     fn kept(&self) -> Vec<TopicId> {
         let image = self.metadata.image();
-        let kept = image.undo().topics().filter(|it| !it.window.is_purging);
-        kept.map(|it| it.topic_id).collect()
+        let kept = image
+            .undo()
+            .topics()
+            .filter(|topic| !topic.window.is_purging);
+        kept.map(|topic| topic.topic_id).collect()
     }
 
     fn interval(&self) -> Duration {

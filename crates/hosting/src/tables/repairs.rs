@@ -60,12 +60,12 @@ pub(super) struct Repairs {
 impl Repairs {
     /// Returns `false` if the request is known, or another one is in progress.
     pub(super) fn start(&mut self, index: i32, request: RepairRequest) -> bool {
-        match self.jobs.get(&index).map(|it| it.request.id) {
+        match self.jobs.get(&index).map(|job| job.request.id) {
             Some(id) if id == request.id => return false,
             Some(id)
                 if self
                     .status(index, id)
-                    .is_some_and(|it| !it.is_done && it.error.is_none()) =>
+                    .is_some_and(|status| !status.is_done && status.error.is_none()) =>
             {
                 return false;
             }
@@ -83,7 +83,7 @@ impl Repairs {
     }
 
     pub(super) fn status(&self, index: i32, id: u64) -> Option<RepairStatus> {
-        let job = self.jobs.get(&index).filter(|it| it.request.id == id)?;
+        let job = self.jobs.get(&index).filter(|job| job.request.id == id)?;
         let mut status = job.status.clone();
         if let Some(ticket) = job.ticket {
             status.is_done = ticket <= self.served;
@@ -94,20 +94,25 @@ impl Repairs {
 
     /// Returns the job whose files are not repaired yet.
     pub(super) fn open(&mut self, index: i32) -> Option<&mut Job> {
-        self.jobs.get_mut(&index).filter(|it| it.ticket.is_none())
+        self.jobs.get_mut(&index).filter(|job| job.ticket.is_none())
     }
 
     /// Records that the files of the request with this id are repaired.
     pub(super) fn finish_files(&mut self, index: i32, id: Option<u64>, is_registered: bool) {
         let ticket = if is_registered { self.issued + 1 } else { 0 };
-        let Some(job) = self.open(index).filter(|it| Some(it.request.id) == id) else {
+        let Some(job) = self.open(index).filter(|job| Some(job.request.id) == id) else {
             return;
         };
         job.ticket = Some(ticket);
         let request = job.request;
         if is_registered {
-            (self.issued, self.catalog_error) = (ticket, None);
-            if request.must_recreate && self.recreation.is_none_or(|it| it.0 != request.id) {
+            self.issued = ticket;
+            self.catalog_error = None;
+            if request.must_recreate
+                && self
+                    .recreation
+                    .is_none_or(|recreation| recreation.0 != request.id)
+            {
                 self.recreation = Some((request.id, true));
             }
         }
@@ -123,7 +128,7 @@ impl Repairs {
             self.issued,
             self.recreation
                 .as_mut()
-                .is_some_and(|it| std::mem::take(&mut it.1)),
+                .is_some_and(|recreation| std::mem::take(&mut recreation.1)),
         )
     }
 

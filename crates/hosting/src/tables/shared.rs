@@ -76,7 +76,7 @@ impl Shared {
         let topics = self.topics.lock();
         let all = topics
             .iter()
-            .flat_map(|(id, it)| it.partitions.iter().map(|index| (*id, *index)));
+            .flat_map(|(id, topic)| topic.partitions.iter().map(|index| (*id, *index)));
         all.collect()
     }
 

@@ -60,7 +60,7 @@ impl Table {
         let check = || {
             self.gauges.lock().update(self.shared.host.clock.now_ms());
             let worker = self.worker.try_lock();
-            worker.is_ok_and(|mut it| !it.is_leader() || it.is_due())
+            worker.is_ok_and(|mut worker| !worker.is_leader() || worker.is_due())
         };
         // This runs in the scheduler's task, where a panic would end the broker.
         catch_unwind(AssertUnwindSafe(check)).unwrap_or(true)
@@ -68,7 +68,9 @@ impl Table {
 
     /// Returns `true` if the next steps may convert history or repair files.
     pub(super) fn has_backlog(&self) -> bool {
-        self.worker.try_lock().is_ok_and(|it| it.has_backlog)
+        self.worker
+            .try_lock()
+            .is_ok_and(|worker| worker.has_backlog)
     }
 
     pub(super) async fn step(&self, partition: &Arc<Partition>) -> Outcome {
@@ -89,7 +91,7 @@ impl Table {
             Ok(Next::Wait) => return Outcome::DONE,
             Ok(Next::End) => {
                 self.partition
-                    .with_progress(|it| it.has_table_files = false);
+                    .with_progress(|progress| progress.has_table_files = false);
                 partition.remember(Kind::Table, None);
                 return Outcome::DONE;
             }

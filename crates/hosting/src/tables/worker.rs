@@ -170,7 +170,7 @@ impl Worker {
         let state = remote.table().state()?.map(Arc::new);
         self.register(&remote, &topic, state.clone());
         let state = state.unwrap_or_default();
-        partition.with_progress(|it| it.has_table_files = state.has_files());
+        partition.with_progress(|progress| progress.has_table_files = state.has_files());
         self.has_backlog = self.table.open_files() != Some(0)
             || !state
                 .missing(step_input.log_start_offset..state.history_end)
@@ -210,7 +210,7 @@ impl Worker {
             .lock()
             .repairs
             .open(self.partition.identity().1)
-            .map(|it| it.request);
+            .map(|job| job.request);
         if let Some(request) = request {
             self.idle = None;
             if self.request_id.replace(request.id) != Some(request.id)
@@ -241,10 +241,8 @@ impl Worker {
         self.has_repaired |= progress.repaired_files > 0;
         if let Some(job) = exchange.repairs.open(index) {
             let status = &mut job.status;
-            (status.files, status.open_files) = (
-                state.files.iter().filter(|it| !it.is_lost).count(),
-                open_files.unwrap_or(state.files.len()),
-            );
+            status.files = state.files.iter().filter(|file| !file.is_lost).count();
+            status.open_files = open_files.unwrap_or(state.files.len());
             status.repaired_files += progress.repaired_files;
             if open_files == Some(0) && !state.is_publishing {
                 let start = remote
@@ -254,12 +252,12 @@ impl Worker {
                 status.final_files = state
                     .files
                     .iter()
-                    .filter(|it| !it.is_lost && it.first_offset < start)
+                    .filter(|file| !file.is_lost && file.first_offset < start)
                     .count();
                 status.undecodable_files = self.table.undecodable_files();
-                let lost = state.files.iter().filter(|it| it.is_lost);
+                let lost = state.files.iter().filter(|file| file.is_lost);
                 status.lost = lost
-                    .map(|it| (remote.table().keys().data(index, it), it.clone()))
+                    .map(|file| (remote.table().keys().data(index, file), file.clone()))
                     .collect();
                 exchange
                     .repairs

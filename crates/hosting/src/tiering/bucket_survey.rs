@@ -67,7 +67,7 @@ async fn share_listing(host: &Host, image: &Image, mut listed: BTreeMap<Key, Vec
     for topic in image.topics().iter() {
         for (index, leader) in (0..)
             .zip(topic.partitions())
-            .filter_map(|it| Some((it.0, it.1.leader?)))
+            .filter_map(|entry| Some((entry.0, entry.1.leader?)))
         {
             let key = (topic.id(), index);
             by_leader

@@ -88,7 +88,7 @@ impl Compaction {
         // The chain and the settings may have changed during the wait.
         let Some(round) = Round::plan(partition)
             .await
-            .filter(|it| it.plan.due_end.is_some())
+            .filter(|round| round.plan.due_end.is_some())
         else {
             return Outcome::SKIPPED;
         };

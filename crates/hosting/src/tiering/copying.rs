@@ -61,15 +61,15 @@ impl Copying {
             self.folders = Some(self.host.io.run(move || load(&host)).await.ok()?);
         }
         let folders = self.folders.as_mut()?;
-        let is_live = |it: &&Arc<Partition>| {
+        let is_live = |partition: &&Arc<Partition>| {
             copies
-                .get(it.identity())
-                .is_none_or(|held| !held.is_outdated || cleaned::is_recent_copy(it, &held))
+                .get(partition.identity())
+                .is_none_or(|held| !held.is_outdated || cleaned::is_recent_copy(partition, &held))
         };
         let needed: HashSet<_> = partitions
             .iter()
             .filter(is_live)
-            .map(|it| folder_of(it))
+            .map(|partition| folder_of(partition))
             .collect();
         // A partition that waits for its restore comes back.
         let waits = |key: Key| {
@@ -78,13 +78,13 @@ impl Copying {
         let unused: Vec<_> = folders
             .extract_if(|path, key| !needed.contains(path) && !key.is_some_and(waits))
             .collect();
-        for key in unused.iter().filter_map(|it| it.1) {
-            copies.any(key).inspect(|it| copies.discard(key, it));
+        for key in unused.iter().filter_map(|folder| folder.1) {
+            copies.any(key).inspect(|held| copies.discard(key, held));
         }
         folders.extend(
             partitions
                 .iter()
-                .map(|it| (folder_of(it), Some(it.identity()))),
+                .map(|partition| (folder_of(partition), Some(partition.identity()))),
         );
         if partitions.is_empty() && unused.is_empty() {
             return None;
@@ -95,8 +95,11 @@ impl Copying {
                 // The next start removes what is left.
                 let _ = std::fs::remove_dir_all(path);
             }
-            let disk = dirs.online().filter_map(|it| Some(it.space()?.0)).min();
-            disk.map_or(MAX_BYTES, |it| MAX_BYTES.min(it / DISK_DIVISOR))
+            let disk = dirs
+                .online()
+                .filter_map(|directory| Some(directory.space()?.0))
+                .min();
+            disk.map_or(MAX_BYTES, |bytes| MAX_BYTES.min(bytes / DISK_DIVISOR))
         };
         self.host.io.run(on_disk).await.ok()
     }
@@ -109,7 +112,9 @@ impl Copying {
             let leader = partition.replica().followed_leader();
             match leader {
                 Some((id, _)) => asked.entry(id).or_default().push(partition.identity()),
-                None => known.extend(of_chain(partition).map(|it| (partition.identity(), it))),
+                None => {
+                    known.extend(of_chain(partition).map(|facts| (partition.identity(), facts)))
+                }
             }
         }
         let peer_brokers = self
@@ -166,27 +171,28 @@ impl Work for Copying {
             checked: partitions.len(),
             due: Vec::new(),
         };
-        partitions.retain(|it| it.may_have_cleaned_chain());
+        partitions.retain(|partition| partition.may_have_cleaned_chain());
         let Some(mut budget) = self.tidy(&partitions).await else {
             return scan;
         };
         let now_ms = self.host.clock.now_ms();
         let versions = self.versions(&partitions).await;
-        let facts = |it: &Partition| versions.get(&it.identity()).copied();
-        partitions.sort_by_key(|it| facts(it).map(|it| it.bytes));
+        let facts = |partition: &Partition| versions.get(&partition.identity()).copied();
+        partitions.sort_by_key(|partition| facts(partition).map(|chain| chain.bytes));
         for partition in partitions {
             let held = observe(&partition, facts(&partition), now_ms);
-            let Some(facts) = facts(&partition).or(held.as_ref().map(|it| it.copy.facts)) else {
+            let Some(facts) = facts(&partition).or(held.as_ref().map(|held| held.copy.facts))
+            else {
                 continue;
             };
             let fits = (1..=MAX_CHAIN_BYTES.min(budget)).contains(&facts.bytes);
             budget -= facts.bytes * u64::from(fits);
-            let is_due = held.is_none_or(|it| {
-                let is_unsaved = it.confirmed_ms - it.saved_ms
+            let is_due = held.is_none_or(|held| {
+                let is_unsaved = held.confirmed_ms - held.saved_ms
                     > cleaned::slack_ms(&partition.config()).max(60_000) / 4;
                 is_unsaved
                     || versions.contains_key(&partition.identity())
-                        && (it.is_outdated || it.copy.has_objects() != fits)
+                        && (held.is_outdated || held.copy.has_objects() != fits)
             });
             if is_due && !partition.log.disk().is_full() {
                 let wanted = Wanted {
@@ -206,7 +212,7 @@ impl Work for Copying {
         Box::pin(async move {
             let wanted = partition
                 .remember(Kind::Copy, None)
-                .and_then(|it| it.downcast::<Wanted>().ok());
+                .and_then(|memory| memory.downcast::<Wanted>().ok());
             let Some(wanted) = wanted else {
                 return Outcome::SKIPPED;
             };
@@ -217,7 +223,7 @@ impl Work for Copying {
                 let folder = folder_of(&partition);
                 copies
                     .any(partition.identity())
-                    .inspect(|it| copies.discard(partition.identity(), it));
+                    .inspect(|held| copies.discard(partition.identity(), held));
                 let _ = host.io.run(move || std::fs::remove_dir_all(folder)).await;
             }
             match renewed {
@@ -238,12 +244,12 @@ pub(crate) fn answer(host: &Host, keys: &[Key]) -> Vec<Option<Facts>> {
     let facts = |key: &Key| {
         let partition = host.replicas.by_id(key.0, key.1).ok()?;
         let held = partition.broker_context.copies.get(*key);
-        let held = held.filter(|it| {
-            it.led_since
+        let held = held.filter(|held| {
+            held.led_since
                 .is_some_and(|epoch| partition.has_led_since(epoch))
         });
-        let it = of_chain(&partition).or(held.map(|it| it.copy.facts))?;
-        Some((it.version, it.cleaned_end, it.end, it.bytes))
+        let facts = of_chain(&partition).or(held.map(|held| held.copy.facts))?;
+        Some((facts.version, facts.cleaned_end, facts.end, facts.bytes))
     };
     keys.iter().map(facts).collect()
 }
@@ -264,17 +270,19 @@ fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Op
     }
     let is_recent = cleaned::is_recent_copy(partition, &copies.get(key)?);
     let epoch = partition.term_epoch();
-    copies.change(key, |it| {
-        it.is_outdated = newest.map_or(it.is_outdated, |newest| newest != it.copy.facts);
-        if newest.is_some() && !it.is_outdated {
-            (it.confirmed_ms, it.unconfirmed_since_ms) = (now_ms, None);
+    copies.change(key, |held| {
+        held.is_outdated = newest.map_or(held.is_outdated, |newest| newest != held.copy.facts);
+        if newest.is_some() && !held.is_outdated {
+            held.confirmed_ms = now_ms;
+            held.unconfirmed_since_ms = None;
         } else {
-            it.unconfirmed_since_ms.get_or_insert(monotonic_ms);
-            if epoch.is_some() && is_recent && !it.is_outdated {
-                (it.confirmed_ms, it.led_since) = (now_ms, epoch);
+            held.unconfirmed_since_ms.get_or_insert(monotonic_ms);
+            if epoch.is_some() && is_recent && !held.is_outdated {
+                held.confirmed_ms = now_ms;
+                held.led_since = epoch;
             }
         }
-        it.clone()
+        held.clone()
     })
 }
 
@@ -308,14 +316,14 @@ async fn renew(host: &Host, partition: &Partition, wanted: Wanted) -> Result<(),
         );
     };
     let held = copies.get(key);
-    let is_same = held.as_ref().is_some_and(|it| it.copy.facts == facts);
+    let is_same = held.as_ref().is_some_and(|held| held.copy.facts == facts);
     if let Some(held) = held
         .as_ref()
-        .filter(|it| is_same && (with_objects || !it.copy.has_objects()))
+        .filter(|held| is_same && (with_objects || !held.copy.has_objects()))
     {
         if held.confirmed_ms != held.saved_ms {
             save(Arc::clone(&held.copy), held.confirmed_ms).await?;
-            copies.change(key, |it| it.saved_ms = held.confirmed_ms);
+            copies.change(key, |stored| stored.saved_ms = held.confirmed_ms);
         }
         if held.copy.has_objects() == with_objects {
             return Ok(());
@@ -363,10 +371,10 @@ fn load(host: &Host) -> HashMap<PathBuf, Option<Key>> {
     let listed = host
         .log_dirs
         .online()
-        .filter_map(|it| std::fs::read_dir(it.path().join(COPIES_FOLDER)).ok());
+        .filter_map(|directory| std::fs::read_dir(directory.path().join(COPIES_FOLDER)).ok());
     listed
         .flatten()
         .flatten()
-        .map(|it| (it.path(), key_of(&it.path())))
+        .map(|entry| (entry.path(), key_of(&entry.path())))
         .collect()
 }

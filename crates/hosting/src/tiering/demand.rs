@@ -62,7 +62,7 @@ pub(crate) fn awaits_cut(partition: &Partition, end: Offset) -> bool {
     let cut = partition
         .replica()
         .term()
-        .map(|it| it.tiering.in_cut.clone());
+        .map(|term| term.tiering.in_cut.clone());
     let log = &partition.log;
     cut.is_some_and(|cut| {
         cut.end < end.min(log.producers().transactions_end())

@@ -66,8 +66,8 @@ pub(super) async fn watch(host: &Host, findings: &Findings) {
             .unwrap_or_default();
         {
             let mut pressures = host.replicas.broker_context().pressures.lock();
-            (pressures.is_near_watermark, pressures.is_backlogged) =
-                (round.is_pressed, round.is_backlogged);
+            pressures.is_near_watermark = round.is_pressed;
+            pressures.is_backlogged = round.is_backlogged;
         }
         *findings.within_budget.lock() = round.within_budget;
         if round.needs_space || round.is_pressed {
@@ -88,7 +88,7 @@ pub(super) async fn watch(host: &Host, findings: &Findings) {
                     .io
                     .run(move || usage(&of))
                     .await
-                    .is_ok_and(|it| it == round.usage)
+                    .is_ok_and(|usage| usage == round.usage)
             {
                 break;
             }
@@ -144,25 +144,25 @@ fn check(host: &Host, blocked: &Blocked) -> Round {
 
 impl Round {
     fn demand_uploads(&mut self, MeasuredDisk { disk, logs, .. }: &MeasuredDisk) {
-        let spaces: Vec<_> = logs.iter().map(|it| it.space).collect();
+        let spaces: Vec<_> = logs.iter().map(|log| log.space).collect();
         let rolls: Option<HashSet<_>> = disk.rolls(&spaces).map(HashSet::from_iter);
         self.is_pressed |= rolls.is_some();
-        for (at, it) in logs.iter().enumerate() {
-            let partition = &it.partition;
-            let log = &it.partition.log;
+        for (at, measured) in logs.iter().enumerate() {
+            let partition = &measured.partition;
+            let log = &measured.partition.log;
             let must_roll = rolls.as_ref().is_some_and(|rolls| rolls.contains(&at));
             if must_roll {
                 // This fails only if the log is closed.
                 let _ = log
                     .appender()
-                    .roll_below(it.active_base + 1, partition.clock.now_ms());
+                    .roll_below(measured.active_base + 1, partition.clock.now_ms());
             }
             // Only another request shows that a leader can upload again.
-            if !(must_roll || rolls.is_some() && it.space.sealed > 0 || it.is_blocked) {
+            if !(must_roll || rolls.is_some() && measured.space.sealed > 0 || measured.is_blocked) {
                 continue;
             }
             let end = log.segments().active_base_offset();
-            match it.leader {
+            match measured.leader {
                 // A full follower can give up its whole log once the bucket has passed it.
                 Some(id) => self.requests.upload(
                     id,
@@ -176,17 +176,17 @@ impl Round {
 
     /// Makes the producers of the logs wait that uploads cannot free, so that all others continue.
     fn hold_back(&mut self, MeasuredDisk { disk, logs, .. }: &MeasuredDisk) {
-        let spaces: Vec<_> = logs.iter().map(|it| it.space).collect();
-        for it in disk
+        let spaces: Vec<_> = logs.iter().map(|log| log.space).collect();
+        for log in disk
             .holds(&spaces)
             .into_iter()
             .filter_map(|at| logs.get(at))
         {
-            match it.leader {
+            match log.leader {
                 Some(id) => self
                     .requests
-                    .hold(id, it.partition.identity(), disk.must_stop()),
-                None => demand::hold_back(&it.partition),
+                    .hold(id, log.partition.identity(), disk.must_stop()),
+                None => demand::hold_back(&log.partition),
             }
         }
     }
@@ -199,25 +199,28 @@ impl Round {
             dirs,
             is_watched,
         } = measured;
-        let space = |it: &MeasuredLog| match it.may_drop {
+        let space = |log: &MeasuredLog| match log.may_drop {
             true => LogSpace {
-                copies: it.space.copies,
+                copies: log.space.copies,
                 ..LogSpace::default()
             },
-            false => it.space,
+            false => log.space,
         };
         let throttle = disk.throttle(&logs.iter().map(space).collect::<Vec<_>>());
         let throttle = throttle.filter(|_| is_watched);
-        self.is_backlogged |= throttle.is_some_and(|it| it.is_backlogged);
-        let leaders: HashSet<_> = logs.iter().map(|it| it.leader).collect();
-        let share = throttle.and_then(|it| Some(it.bytes_per_s? / leaders.len().max(1) as u64));
-        if let Some(share) = share.filter(|_| throttle.is_some_and(|it| it.binds_leaders)) {
+        self.is_backlogged |= throttle.is_some_and(|throttle| throttle.is_backlogged);
+        let leaders: HashSet<_> = logs.iter().map(|log| log.leader).collect();
+        let share =
+            throttle.and_then(|throttle| Some(throttle.bytes_per_s? / leaders.len().max(1) as u64));
+        if let Some(share) =
+            share.filter(|_| throttle.is_some_and(|throttle| throttle.binds_leaders))
+        {
             leaders
                 .into_iter()
                 .flatten()
                 .for_each(|id| self.requests.limit(id, share));
         }
-        if throttle.is_some_and(|it| !it.is_exhausted) {
+        if throttle.is_some_and(|throttle| !throttle.is_exhausted) {
             self.within_budget.extend(dirs.iter().cloned());
         }
         let produce_throttle = &host.replicas.broker_context().produce_throttle;

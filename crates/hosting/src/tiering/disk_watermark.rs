@@ -107,7 +107,8 @@ impl Watermark {
         let earlier = std::mem::take(&mut *self.droppable.lock());
         if !earlier.is_empty() {
             // A backlog keeps its age below the watermark, or each drop would start a new grace period.
-            let is_below = |dir: &&Arc<LogDir>| above.iter().all(|it| it.0.path() != dir.path());
+            let is_below =
+                |dir: &&Arc<LogDir>| above.iter().all(|other| other.0.path() != dir.path());
             for dir in self.host.log_dirs.all().iter().filter(is_below) {
                 self.too_slow(&self.tiered_partitions(dir), &earlier, dir, percent);
             }
@@ -214,8 +215,8 @@ impl Watermark {
             let mut only_grows = || match store {
                 Store::Down => !outage::can_drop_enough(&p),
                 Store::Untested | Store::Up => {
-                    let is_throttled =
-                        within_budget.iter().any(|it| p.log.is_in(it)) && !demand::is_blocked(&p);
+                    let is_throttled = within_budget.iter().any(|directory| p.log.is_in(directory))
+                        && !demand::is_blocked(&p);
                     // The policy `drop` promises that producers continue.
                     let counts =
                         p.term_epoch().is_some() && !outage::has_drop_policy(&p) && !is_throttled;
@@ -226,8 +227,9 @@ impl Watermark {
                             && backlogs.is_lasting(&earlier, p.identity(), bytes, now_ms, GRACE_MS)
                 }
             };
-            let refuses =
-                dirs.iter().any(|it| p.log.is_in(it)) && snapshot::is_uploading(&p) && only_grows();
+            let refuses = dirs.iter().any(|directory| p.log.is_in(directory))
+                && snapshot::is_uploading(&p)
+                && only_grows();
             p.replica().is_refusing = refuses;
             partitions += i64::from(refuses);
         }

@@ -92,7 +92,8 @@ async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch)
     }
     starts.sort_unstable();
     // While all replicas keep dropping, one of them always has a little more than the leader.
-    let is_first = partition.with_progress(epoch, |it| !it.has_recorded_gap) == Some(true);
+    let is_first =
+        partition.with_progress(epoch, |progress| !progress.has_recorded_gap) == Some(true);
     starts.retain(|(start, _)| *start <= gap.start || is_first && *start < gap.end);
     for (_, successor) in starts {
         let request = HandOver {
@@ -111,7 +112,7 @@ async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch)
         }
         return false;
     }
-    partition.with_progress(epoch, |it| it.has_recorded_gap = true);
+    partition.with_progress(epoch, |progress| progress.has_recorded_gap = true);
     true
 }
 

@@ -42,7 +42,9 @@ pub fn is_overdue(partition: &Partition, lag: TierLag) -> bool {
 /// Returns for how long all tiering work has failed, in ms.
 pub fn failing_ms(partition: &Partition) -> i64 {
     let failure = partition.failure(Kind::Tiering);
-    failure.map_or(0, |it| partition.clock.monotonic_ms() - it.since_ms)
+    failure.map_or(0, |failure| {
+        partition.clock.monotonic_ms() - failure.since_ms
+    })
 }
 
 /// Returns the last tiered offset (inclusive), if it is known and the bucket matches the local log.
@@ -71,8 +73,8 @@ pub fn table_bytes(partition: &Partition) -> u64 {
     let table = partition
         .chain()
         .get()
-        .and_then(|it| it.table().state().ok()?);
-    table.map_or(0, |it| it.size_in_bytes())
+        .and_then(|remote| remote.table().state().ok()?);
+    table.map_or(0, |state| state.size_in_bytes())
 }
 
 pub(crate) fn untiered_bytes(partition: &Partition) -> u64 {

@@ -32,7 +32,7 @@ pub async fn may_have_begun(host: &Host) {
 /// Returns the partitions that have a step to take.
 pub fn all(host: &Host) -> Vec<Leaving> {
     let led = host.replicas.led().into_iter();
-    led.filter(|it| it.has_ended_tiering())
+    led.filter(|partition| partition.has_ended_tiering())
         .filter_map(Leaving::of)
         .collect()
 }
@@ -59,7 +59,7 @@ impl Leaving {
         let chain = partition.chain();
         let has_segments = chain
             .get()
-            .is_some_and(|it| it.view().end_offset().is_some());
+            .is_some_and(|remote| remote.view().end_offset().is_some());
         let is_due = match partition.settings().topic.remote_log_delete_on_disable {
             // The purge of a single replica needs no preparation.
             true => partition.is_replicated(),
@@ -68,7 +68,7 @@ impl Leaving {
                     || partition.log.start().depends_on_bucket() && partition.is_replicated()
             }
         };
-        let is_done = partition.with_progress(epoch, |it| it.may_purge)?;
+        let is_done = partition.with_progress(epoch, |progress| progress.may_purge)?;
         (is_due && !is_done && chain.exists()).then_some(Self { partition, epoch })
     }
 
@@ -104,7 +104,7 @@ impl Leaving {
             }
             Leave::Purge => {
                 partition.configure(None);
-                partition.with_progress(self.epoch, |it| it.may_purge = true);
+                partition.with_progress(self.epoch, |progress| progress.may_purge = true);
                 partition.watchers.wake();
             }
         }

@@ -35,14 +35,16 @@ async fn list(partition: &Partition) -> Outcome {
     let epoch = partition.leader_epoch();
     let chain = partition.chain();
     let term = async {
-        while partition.with_progress(epoch, |it| it.sweep_stage) == Some(SweepStage::Listing) {
+        while partition.with_progress(epoch, |progress| progress.sweep_stage)
+            == Some(SweepStage::Listing)
+        {
             partition.clock.sleep(TERM_CHECK).await;
         }
     };
     tokio::select! {
         biased;
         () = term => {}
-        () = chain.list_for_sweep() => drop(partition.with_progress(epoch, |it| it.sweep_stage = SweepStage::Listed)),
+        () = chain.list_for_sweep() => drop(partition.with_progress(epoch, |progress| progress.sweep_stage = SweepStage::Listed)),
     }
     Outcome::DONE
 }

@@ -20,11 +20,11 @@ pub fn is_stuck(partition: &Partition) -> bool {
     let is_contested = partition
         .replica()
         .term()
-        .is_some_and(|it| it.tiering.is_contested);
+        .is_some_and(|term| term.tiering.is_contested);
     is_contested
         || partition
             .failure(Kind::Tiering)
-            .is_some_and(|it| it.is_permanent)
+            .is_some_and(|failure| failure.is_permanent)
 }
 
 /// Returns `true` if an open transaction or a repair keeps whole segments on the disk.
@@ -34,7 +34,7 @@ pub(super) fn is_held(partition: &Partition) -> bool {
     let offsets = log.offsets();
     let committed = sealed_below(partition, offsets.high_watermark).into_iter();
     committed
-        .filter(|it| it.next_offset > offsets.last_stable.min(pinned))
+        .filter(|segment| segment.next_offset > offsets.last_stable.min(pinned))
         .count()
         > 1
 }
@@ -128,8 +128,8 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
     let segments = partition.log.segments().statuses();
     let aborts_end = segments
         .iter()
-        .rfind(|it| it.has_aborts)
-        .map(|it| it.next_offset);
+        .rfind(|segment| segment.has_aborts)
+        .map(|segment| segment.next_offset);
     plan::droppable_end(
         has_drop_policy(partition),
         tiered_end,

@@ -47,7 +47,9 @@ pub(super) fn take(
     let mut state = State {
         settings: settings(partition),
         log: log_state(log),
-        chain: remote.as_ref().map(|it| chain_state(it, now.wall_ms)),
+        chain: remote
+            .as_ref()
+            .map(|remote| chain_state(remote, now.wall_ms)),
         pressures: partition.broker_context.pressures(),
         is_store_full: is_store_full(partition),
         is_replicated: partition.is_replicated(),
@@ -59,18 +61,18 @@ pub(super) fn take(
     {
         state.untiered = untiered(log, from);
         if state.settings.retention_bytes >= 0 {
-            (chain.bytes, chain.lacking_bytes) =
-                (remote.size_in_bytes(), lag::untiered_bytes(partition));
+            chain.bytes = remote.size_in_bytes();
+            chain.lacking_bytes = lag::untiered_bytes(partition);
         }
     }
     partition.with_progress(epoch, |progress| state.observe(progress, now.wall_ms))?;
     if let Some(remote) = remote
-        && let Some(chain) = state.chain.as_mut().filter(|it| it.has_due_deletes)
+        && let Some(chain) = state.chain.as_mut().filter(|chain| chain.has_due_deletes)
     {
         let view = remote.view();
         let since = state.progress.deleted_by_ms + 1..=now.wall_ms;
         let mut pending = view.manifest().pending_deletes.iter();
-        chain.has_deleted_due = !pending.any(|it| since.contains(&it.due_ms));
+        chain.has_deleted_due = !pending.any(|delete| since.contains(&delete.due_ms));
     }
     Some(state)
 }

@@ -93,7 +93,8 @@ impl<'a> TierTurn<'a> {
         let state = snapshot::take(self.partition, &self.chain, epoch, now);
         let mut state = state.ok_or(TieringError::LeadershipOver { epoch })?;
         // Look for transactions after reading the offsets, so that none below them is missed.
-        (state.turn, state.log.needs_cuts) = (self.turn, snapshot::needs_cuts(self.partition));
+        state.turn = self.turn;
+        state.log.needs_cuts = snapshot::needs_cuts(self.partition);
         state.log.transactions_end = self.partition.log.producers().transactions_end();
         Ok(plan::next_step(&state, now).map(|(step, turn)| {
             self.turn = turn;
@@ -234,7 +235,9 @@ impl<'a> TierTurn<'a> {
         let segments = expired.segments;
         let log_start_offset = expired.log_start_offset;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
-        self.record(|it| it.expired(expired.has_more && segments > 0, interval_ms, now_ms));
+        self.record(|progress| {
+            progress.expired(expired.has_more && segments > 0, interval_ms, now_ms)
+        });
         if log_start_offset <= self.partition.log.start().stored_offset() {
             return Ok(());
         }
@@ -246,9 +249,9 @@ impl<'a> TierTurn<'a> {
         let by_ms = second.likely_ms(snapshot::now(&self.partition.clock));
         remote.retention().delete_expired(self.epoch, by_ms).await?;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
-        self.record(|it| {
-            it.deleted_by_ms = by_ms;
-            it.expired(false, interval_ms, now_ms);
+        self.record(|progress| {
+            progress.deleted_by_ms = by_ms;
+            progress.expired(false, interval_ms, now_ms);
         });
         Ok(())
     }
@@ -300,7 +303,7 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn sweep(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
-        self.record(|it| it.sweep_stage = SweepStage::Idle);
+        self.record(|progress| progress.sweep_stage = SweepStage::Idle);
         let swept = match self.chain.take_listing() {
             Some(Ok(listing)) => {
                 remote
@@ -313,7 +316,11 @@ impl<'a> TierTurn<'a> {
             None => return Ok(()),
         };
         let must_retry = swept.as_ref().is_err_and(TieringError::is_retriable);
-        self.record(|it| it.sweeps.ended(self.partition.clock.now_ms(), must_retry));
+        self.record(|progress| {
+            progress
+                .sweeps
+                .ended(self.partition.clock.now_ms(), must_retry)
+        });
         self.step_failures.tolerate("the sweep", swept)
     }
 

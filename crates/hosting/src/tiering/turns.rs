@@ -77,16 +77,21 @@ impl Work for Turns {
         let mut led = self.host.replicas.led();
         let checked = led.len();
         // Only a turn can show that the failures are over.
-        led.retain(|it| snapshot::is_due(it) || it.failure(Kind::Tiering).is_some());
-        let lags: Vec<_> = led.iter().map(|it| large_upload(it)).collect();
+        led.retain(|partition| {
+            snapshot::is_due(partition) || partition.failure(Kind::Tiering).is_some()
+        });
+        let lags: Vec<_> = led
+            .iter()
+            .map(|partition| large_upload(partition))
+            .collect();
         self.uploads
             .lock()
             .observe_backlog(lags.iter().flatten().copied());
         let needs = led
             .into_iter()
             .zip(lags)
-            .map(|(it, lag)| (need(&it, lag.is_some()), it));
-        let due = needs.map(|(need, it)| (it, need)).collect();
+            .map(|(partition, lag)| (need(&partition, lag.is_some()), partition));
+        let due = needs.map(|(need, partition)| (partition, need)).collect();
         Scan { due, checked }
     }
 
@@ -157,18 +162,19 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
     };
     let before = uploaded();
     let mut turn = TierTurn::new(partition, epoch, chain.clone(), &host.io);
-    (turn.turn.is_over_rate, turn.ranges) = (ranges == 0, ranges);
+    turn.turn.is_over_rate = ranges == 0;
+    turn.ranges = ranges;
     let tiered = turn.run().await;
     let bytes = uploaded().saturating_sub(before) / turn.ranges.max(1) as u64;
     if turn.must_list {
-        partition.with_progress(epoch, |it| it.sweep_stage = SweepStage::Listing);
+        partition.with_progress(epoch, |progress| progress.sweep_stage = SweepStage::Listing);
         partition.ask_for(Kind::Listing);
     }
     if let Some(remote) = &turn.used {
         update_table(partition, remote, epoch);
     }
     let errors = || turn.step_failures.errors().chain(tiered.as_ref().err());
-    errors().for_each(|it| report::suspect_object(partition, it));
+    errors().for_each(|error| report::suspect_object(partition, error));
     if errors().any(may_be_outdated) {
         host.controller.has_newest_metadata().await;
     }
@@ -190,10 +196,10 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
 }
 
 fn update_table(partition: &Arc<Partition>, remote: &RemotePartition, epoch: LeaderEpoch) {
-    let has_files =
-        remote.table().exists() && matches!(remote.table().state(), Ok(Some(it)) if it.has_files());
-    partition.with_progress(epoch, |it| it.has_table_files = has_files);
-    if LedPartition::of(partition).is_some_and(|it| it.has_table()) {
+    let has_files = remote.table().exists()
+        && matches!(remote.table().state(), Ok(Some(state)) if state.has_files());
+    partition.with_progress(epoch, |progress| progress.has_table_files = has_files);
+    if LedPartition::of(partition).is_some_and(|partition| partition.has_table()) {
         partition.ask_for(Kind::Table);
     }
 }

@@ -56,7 +56,8 @@ impl Uploader<'_> {
             };
         }
         let range = self.range(plan.from, plan.limit).await?;
-        let Some(range) = range.filter(|it| plan.accepts(it.base_offset, it.ends_segment)) else {
+        let Some(range) = range.filter(|range| plan.accepts(range.base_offset, range.ends_segment))
+        else {
             return Ok(0);
         };
         let ends_segment = range.ends_segment;
@@ -73,7 +74,7 @@ impl Uploader<'_> {
             uploaded => uploaded?,
         }
         self.partition
-            .with_progress(self.epoch, |it| it.uploaded(ends_segment));
+            .with_progress(self.epoch, |progress| progress.uploaded(ends_segment));
         Ok(ranges.len())
     }
 
@@ -88,7 +89,7 @@ impl Uploader<'_> {
                 .replacer()
                 .replace_all(&staged, self.epoch, partition.clock.now_ms())
                 .await?;
-            partition.with_progress(self.epoch, |it| it.uploaded(false));
+            partition.with_progress(self.epoch, |progress| progress.uploaded(false));
             tracing::info!(partition = %partition.id, end = limit, "the compacted log is in the bucket, and is compacted there from now on");
         }
         Ok(staged.len())
@@ -169,7 +170,8 @@ impl Uploader<'_> {
             && next.base_offset == from
             && next.slice.len as u64 >= LARGE_BYTES
         {
-            (from, bytes) = (next.next_offset, bytes + next.slice.len);
+            from = next.next_offset;
+            bytes += next.slice.len;
             ranges.push(next);
         }
         ranges
@@ -181,7 +183,8 @@ impl Uploader<'_> {
         Some(ExpireWithUpload {
             retention_ms: plan.retention_ms?,
             confirmed_ms: partition.broker_context.second_clock.confirmed_ms(now)?,
-            deleted_by_ms: partition.with_progress(self.epoch, |it| it.deleted_by_ms)?,
+            deleted_by_ms: partition
+                .with_progress(self.epoch, |progress| progress.deleted_by_ms)?,
         })
     }
 
@@ -225,7 +228,7 @@ impl Uploader<'_> {
         let corrupt = corrupt.clone();
         let from = corrupt.damage.from;
         let aborts = on_disk(self.io, move || log.aborts().aborts_in(&corrupt)).await;
-        aborts.is_ok_and(|all| all.iter().all(|it| it.first_offset >= from))
+        aborts.is_ok_and(|all| all.iter().all(|aborted| aborted.first_offset >= from))
     }
 
     /// Repairs the log, and tries again. If every copy of a batch is bad, uploads the records before
@@ -245,13 +248,13 @@ impl Uploader<'_> {
             .segments()
             .statuses()
             .into_iter()
-            .map(|it| it.next_offset)
-            .find(|it| *it > base && !is_whole);
+            .map(|segment| segment.next_offset)
+            .find(|next_offset| *next_offset > base && !is_whole);
         let left = disk::repair(partition, self.io, base..next.unwrap_or(plan.limit)).await;
         let left = left.map_err(|error| TieringError::Source(io::Error::other(error)))?;
         let first = left
             .iter()
-            .find(|it| it.0.damage.to > base && it.0.damage.from < plan.limit);
+            .find(|flaw| flaw.0.damage.to > base && flaw.0.damage.from < plan.limit);
         let Damage {
             from, to, reason, ..
         } = match first {
@@ -275,8 +278,8 @@ impl Uploader<'_> {
             "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
         );
         gaps::record(partition, self.remote, from..to, self.epoch).await?;
-        partition.with_progress(self.epoch, |it| {
-            it.uploaded(Some(to) == next && to <= log.segments().active_base_offset())
+        partition.with_progress(self.epoch, |progress| {
+            progress.uploaded(Some(to) == next && to <= log.segments().active_base_offset())
         });
         Ok(1)
     }
@@ -286,7 +289,7 @@ fn is_damage(error: &TieringError) -> bool {
     match error {
         TieringError::DamagedSource { .. } => true,
         TieringError::Source(error) => {
-            let cause = error.get_ref().and_then(|it| it.downcast_ref());
+            let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
             matches!(cause, Some(LogError::Corrupt { .. }))
         }
         _ => false,

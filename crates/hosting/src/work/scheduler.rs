@@ -190,7 +190,8 @@ impl<W: Work> Scheduler<W> {
                 Some(Err(panic)) => Outcome::failed(panic, false),
                 Some(Ok(None)) | None => Outcome::SKIPPED,
             });
-            self.running.push(outcome.map(|it| (partition, it)).boxed());
+            self.running
+                .push(outcome.map(|outcome| (partition, outcome)).boxed());
         }
     }
 
@@ -203,17 +204,17 @@ impl<W: Work> Scheduler<W> {
         let has_more = self
             .lane
             .end(key, replica.jobs(kind), outcome, now_ms, random);
-        let failure = replica.jobs(kind).and_then(|it| it.failure(kind));
+        let failure = replica.jobs(kind).and_then(|jobs| jobs.failure(kind));
         drop(replica);
         let partition = &partition.id;
         let work = kind.name();
         match (outcome, failure) {
             (Outcome::Violated(why), _) => log_violation(partition, work, why),
-            (Outcome::Failed { why, .. }, Some(it))
-                if kind.must_warn(it.attempts) && !why.is_empty() =>
+            (Outcome::Failed { why, .. }, Some(failure))
+                if kind.must_warn(failure.attempts) && !why.is_empty() =>
             {
-                let attempts = it.attempts;
-                let wait_ms = it.retry_ms - now_ms;
+                let attempts = failure.attempts;
+                let wait_ms = failure.retry_ms - now_ms;
                 tracing::warn!(%partition, work, error = %why, attempts, wait_ms, "{}", W::FAILURE);
             }
             (Outcome::Failed { why, .. }, _) => {

@@ -46,7 +46,7 @@ pub(super) fn spans(batch: &Batch, end: Offset) -> bool {
 /// Returns the part of such a batch from `end` on. Blocks.
 pub(super) fn rest(batch: Batch, end: Offset) -> Result<Batch, String> {
     DecompressedBatch::new(batch, MAX_DECOMPRESSED_BYTES)
-        .and_then(|it| it.starting_at(end))
+        .and_then(|batch| batch.starting_at(end))
         .map_err(|error| format!("the source sends a damaged batch: {error}"))
 }
 
@@ -61,10 +61,10 @@ pub(super) fn aborts(
     let room = skipped.start
         ..later
             .first()
-            .map_or(skipped.end, |it| it.header().base_offset);
+            .map_or(skipped.end, |batch| batch.header().base_offset);
     let (active, silent): (Vec<&_>, Vec<&_>) = open
         .iter()
-        .partition(|(id, _)| later.iter().any(|it| it.header().producer_id == *id));
+        .partition(|(id, _)| later.iter().any(|batch| batch.header().producer_id == *id));
     if silent.len() as i64 > (room.end - room.start).max(0) {
         return Err(Fault::Stop(format!(
             "the source may have deleted the ends of {} transactions, and too few offsets are free to abort them",
@@ -117,11 +117,11 @@ pub(super) fn continuing(
 pub(super) fn has_gap(next: Offset, batches: &[Batch]) -> bool {
     let count: i64 = batches
         .iter()
-        .map(|it| i64::from(it.header().record_count))
+        .map(|batch| i64::from(batch.header().record_count))
         .sum();
     batches
         .last()
-        .is_some_and(|it| count < it.header().next_offset() - next)
+        .is_some_and(|batch| count < batch.header().next_offset() - next)
 }
 
 fn cover(gap: Range<Offset>, out: &mut Vec<Batch>) -> Result<(), Fault> {
@@ -192,7 +192,7 @@ mod tests {
         let id = 7 | 1 << 62;
         let heads = all.iter().map(Batch::header);
         assert_eq!(
-            Vec::from_iter(heads.map(|it| (it.base_offset, it.producer_id))),
+            Vec::from_iter(heads.map(|header| (header.base_offset, header.producer_id))),
             [
                 (0, -1),
                 (5, id),
@@ -203,7 +203,7 @@ mod tests {
                 (far + 1, -1)
             ]
         );
-        assert!(all.iter().all(|it| it.verify_crc().is_ok()));
+        assert!(all.iter().all(|batch| batch.verify_crc().is_ok()));
         assert!(!has_gap(5, &all[1..2]) && has_gap(5, &all[1..3]));
     }
 
@@ -212,7 +212,7 @@ mod tests {
         fn damage_never_gets_a_new_checksum(at in 0..78_usize, bit in 0..8) {
             let mut bytes = marker(5);
             bytes[at] ^= 1_u8 << bit;
-            let result = parse(bytes.into()).and_then(|it| continuing(0, it, 0));
+            let result = parse(bytes.into()).and_then(|batches| continuing(0, batches, 0));
             prop_assert!(at < MAGIC_AT || result.is_err());
         }
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_client::To;
-use strandline_client::partitions::{EARLIEST, LATEST, Place, Route};
+use strandline_client::partitions::{EARLIEST, LATEST, PartitionRoute, Route};
 use strandline_metadata::ChangeImport;
 use strandline_types::Offset;
 use strandline_wire::messages::ListOffsetsRequest;
@@ -21,7 +21,7 @@ const STEADY_ENDS: i16 = 5;
 
 pub(super) type Routed = (Arc<PartitionCopy>, Route);
 
-pub(super) fn place_of(routed: &Routed) -> Place<'_> {
+pub(super) fn place_of(routed: &Routed) -> PartitionRoute<'_> {
     let (copy, route) = routed;
     (
         copy.partition.id.topic.as_str(),
@@ -35,27 +35,27 @@ pub(super) async fn check(node: &Node, source: &Source, copies: &[Routed]) {
     let new = Vec::from_iter(
         copies
             .iter()
-            .filter(|it| it.0.state.lock().stage == Stage::Bounds),
+            .filter(|routed| routed.0.state.lock().stage == Stage::Bounds),
     );
-    let places = Vec::from_iter(new.iter().map(|it| place_of(it)));
+    let places = Vec::from_iter(new.iter().map(|routed| place_of(routed)));
     let (starts, ends) = tokio::join!(
         topics::offsets(source, &places, EARLIEST),
         topics::offsets(source, &places, LATEST)
     );
     let mut known = Vec::new();
-    for (it, (start, end)) in new.into_iter().zip(starts.into_iter().zip(ends)) {
+    for (routed, (start, end)) in new.into_iter().zip(starts.into_iter().zip(ends)) {
         match start.and_then(|start| Ok(start..end?)) {
             Ok(bounds) => {
-                it.0.state.lock().source_end = bounds.end;
-                known.push((it, bounds));
+                routed.0.state.lock().source_end = bounds.end;
+                known.push((routed, bounds));
             }
-            Err(why) => it.0.state.lock().fail(why.into()),
+            Err(why) => routed.0.state.lock().fail(why.into()),
         }
     }
     let overtaken = Vec::from_iter(
         known
             .iter()
-            .filter(|(it, bounds)| bounds.start > it.0.next()),
+            .filter(|(routed, bounds)| bounds.start > routed.0.next()),
     );
     let now_ms = node.host.clock.now_ms();
     let is_due = |(copy, _): &&Routed| {
@@ -71,19 +71,19 @@ pub(super) async fn check(node: &Node, source: &Source, copies: &[Routed]) {
         copies
             .iter()
             .filter(is_due)
-            .chain(overtaken.iter().map(|it| it.0)),
+            .chain(overtaken.iter().map(|entry| entry.0)),
     );
     ask_ages(node, source, &due).await;
     skip_expired(node, &overtaken).await;
     ask_tombstones(node, source, &known).await;
-    let Some(broker) = known.first().map(|it| it.0.1.broker) else {
+    let Some(broker) = known.first().map(|entry| entry.0.1.broker) else {
         return;
     };
     let version = source
         .router
         .version::<ListOffsetsRequest>(To::Broker(broker))
         .await;
-    let is_steady = version.is_ok_and(|it| it >= STEADY_ENDS);
+    let is_steady = version.is_ok_and(|version| version >= STEADY_ENDS);
     for ((copy, _), bounds) in known {
         if copy.state.lock().route.is_some() {
             copy.note(copy.take_bounds(bounds, is_steady, node.host.clock.monotonic_ms()));
@@ -93,21 +93,28 @@ pub(super) async fn check(node: &Node, source: &Source, copies: &[Routed]) {
 
 /// The source may have changed its compaction during an outage, and the metadata learns that only in the next round.
 async fn ask_tombstones(node: &Node, source: &Source, known: &[(&Routed, Range<Offset>)]) {
-    let lagging = known
-        .iter()
-        .filter(|(it, bounds)| (1..bounds.end).contains(&it.0.partition.log.log_end_offset()));
-    let lagging = Vec::from_iter(lagging.map(|(it, _)| &it.0));
-    let mut names = Vec::from_iter(lagging.iter().map(|it| it.partition.id.topic.to_string()));
+    let lagging = known.iter().filter(|(routed, bounds)| {
+        (1..bounds.end).contains(&routed.0.partition.log.log_end_offset())
+    });
+    let lagging = Vec::from_iter(lagging.map(|(routed, _)| &routed.0));
+    let mut names = Vec::from_iter(
+        lagging
+            .iter()
+            .map(|copy| copy.partition.id.topic.to_string()),
+    );
     names.dedup();
     let found = topics::settings(source, &names, &TOMBSTONE_KEYS).await;
     for copy in lagging {
         match found
             .as_ref()
-            .map(|it| it.get(copy.partition.id.topic.as_str()))
+            .map(|settings| settings.get(copy.partition.id.topic.as_str()))
         {
             Ok(Some(Ok(all))) => {
                 let limit_ms = rules::tombstone_ms(|name| {
-                    all.iter().find(|it| &*it.name == name)?.value.as_deref()
+                    all.iter()
+                        .find(|setting| &*setting.name == name)?
+                        .value
+                        .as_deref()
                 });
                 copy.note_tombstone_ms(node, limit_ms);
             }
@@ -121,16 +128,16 @@ async fn ask_tombstones(node: &Node, source: &Source, known: &[(&Routed, Range<O
 async fn ask_ages(node: &Node, source: &Source, copies: &[&Routed]) {
     let now_ms = node.host.clock.now_ms();
     let mut by_time = BTreeMap::<_, BTreeMap<_, _>>::new();
-    for it in copies.iter().copied() {
-        if let Some(time) = it.0.limits(node).expired_before(now_ms) {
+    for routed in copies.iter().copied() {
+        if let Some(time) = routed.0.limits(node).expired_before(now_ms) {
             by_time
                 .entry(time)
                 .or_default()
-                .insert(it.0.partition.identity(), it);
+                .insert(routed.0.partition.identity(), routed);
         }
     }
     for (time, copies) in by_time {
-        let places = Vec::from_iter(copies.values().map(|it| place_of(it)));
+        let places = Vec::from_iter(copies.values().map(|routed| place_of(routed)));
         let firsts = topics::offsets(source, &places, time).await;
         let starts = topics::offsets(source, &places, EARLIEST).await;
         for ((copy, _), (first, start)) in copies.into_values().zip(firsts.into_iter().zip(starts))
@@ -154,7 +161,7 @@ async fn skip_expired(node: &Node, overtaken: &[&(&Routed, Range<Offset>)]) {
     let mut by_topic = BTreeMap::<_, Vec<_>>::new();
     for ((copy, _), bounds) in overtaken
         .iter()
-        .map(|it| (it.0, &it.1))
+        .map(|entry| (entry.0, &entry.1))
         .filter(|_| node.has_import_level())
     {
         let limits = copy.limits(node);

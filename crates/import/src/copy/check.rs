@@ -79,7 +79,7 @@ async fn compare(
     let shared_end = end.min(log.high_watermark());
     let has_gaps = copy.is_compacted(node);
     let is_compacted = has_gaps || copy.partition.config().cleanup_policy.compact;
-    let is_exact = !has_gaps || copy.import(node).is_some_and(|it| it.is_exact);
+    let is_exact = !has_gaps || copy.import(node).is_some_and(|import| import.is_exact);
     let offsets = choose(start..shared_end, is_compacted, is_exact);
     let mut comparison = Comparison::new(offsets, is_compacted)
         .ignoring_extra()
@@ -90,8 +90,8 @@ async fn compare(
             Side::Source => read_source(node, &alone, offsets.start..end, &mut wait_ms).await?,
             Side::Copy => {
                 Some(own_log::read(node, &copy.partition, offsets.start, READ_BYTES).await?)
-                    .filter(|it| !it.is_empty())
-                    .map(|it| PartitionData::default().with_records(Some(it)))
+                    .filter(|bytes| !bytes.is_empty())
+                    .map(|bytes| PartitionData::default().with_records(Some(bytes)))
             }
         };
         comparison = accept(comparison, side, data).await?;
@@ -114,7 +114,7 @@ pub(super) async fn read_source(
             .await
         {
             Err(Error::Throttled(pause)) => node.host.clock.sleep(pause.min(MAX_PAUSE)).await,
-            read => return read.map_err(|it| explain(it, "READ")),
+            read => return read.map_err(|error| explain(error, "READ")),
         }
     }
 }
@@ -126,8 +126,8 @@ pub(super) async fn accept(
 ) -> Result<Comparison> {
     tokio::task::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison))
         .await
-        .map_err(|it| it.to_string())?
-        .map_err(|it| it.to_string())
+        .map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
 }
 
 fn choose(

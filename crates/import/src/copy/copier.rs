@@ -100,7 +100,7 @@ impl Copier {
                     self.copies
                         .lock()
                         .values()
-                        .for_each(|it| it.note(Err(why.clone().into())));
+                        .for_each(|copy| copy.note(Err(why.clone().into())));
                 }
                 self.store_stops().await;
                 clock.sleep(TICK).await;
@@ -124,48 +124,50 @@ impl Copier {
             self.copies
                 .lock()
                 .iter()
-                .filter(|it| topics.contains(&it.0.0))
-                .map(|it| Arc::clone(it.1)),
+                .filter(|entry| topics.contains(&entry.0.0))
+                .map(|entry| Arc::clone(entry.1)),
         );
-        copies.sort_by_cached_key(|it| {
+        copies.sort_by_cached_key(|copy| {
             (
-                it.state.lock().check == Check::NotAsked,
+                copy.state.lock().check == Check::NotAsked,
                 strandline_env::random::<u32>(),
             )
         });
-        let mut obstacles = Vec::from_iter(copies.iter().filter_map(|it| {
-            let why = it.state.lock().recheck.obstacle()?;
-            Some(format!("partition {}: {why}", it.partition.id))
+        let mut obstacles = Vec::from_iter(copies.iter().filter_map(|copy| {
+            let why = copy.state.lock().recheck.obstacle()?;
+            Some(format!("partition {}: {why}", copy.partition.id))
         }));
         // A partition may have stopped or moved here since the promotion's round.
-        let running = BTreeSet::from_iter(copies.iter().map(|it| it.partition.identity()));
-        let idle = self.led().into_iter().filter_map(|(it, _)| {
-            (topics.contains(&it.identity().0) && !running.contains(&it.identity()))
-                .then(|| format!("partition {}: it is not being copied", it.id))
+        let running = BTreeSet::from_iter(copies.iter().map(|copy| copy.partition.identity()));
+        let idle = self.led().into_iter().filter_map(|(partition, _)| {
+            (topics.contains(&partition.identity().0) && !running.contains(&partition.identity()))
+                .then(|| format!("partition {}: it is not being copied", partition.id))
         });
         obstacles.extend(idle);
         let mut samples = 0..SAMPLES;
-        copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
-        copies.retain(|it| {
-            let next = it.next();
-            let mut state = it.state.lock();
+        copies.retain(|copy| copy.is_compacted(&self.node) || samples.next().is_some());
+        copies.retain(|copy| {
+            let next = copy.next();
+            let mut state = copy.state.lock();
             let has_grown = state.compared_end < next;
             state.check.ask(has_grown).is_some()
         });
         for _ in 0..CHECK_TICKS {
             if copies
                 .iter()
-                .any(|it| matches!(it.state.lock().check, Check::Asked(_)))
+                .any(|copy| matches!(copy.state.lock().check, Check::Asked(_)))
             {
                 self.node.host.clock.sleep(TICK).await;
             }
         }
-        let each = copies.iter().filter_map(|it| match &it.state.lock().check {
-            Check::Asked(why) | Check::Failed(why) => {
-                Some(format!("partition {}: {why}", it.partition.id))
-            }
-            Check::NotAsked | Check::Passed => None,
-        });
+        let each = copies
+            .iter()
+            .filter_map(|copy| match &copy.state.lock().check {
+                Check::Asked(why) | Check::Failed(why) => {
+                    Some(format!("partition {}: {why}", copy.partition.id))
+                }
+                Check::NotAsked | Check::Passed => None,
+            });
         each.chain(obstacles).collect()
     }
 
@@ -180,9 +182,14 @@ impl Copier {
             turn,
         };
         loop {
-            let due = Vec::from_iter(self.copies.lock().values().filter_map(|it| search.due(it)));
+            let due = Vec::from_iter(
+                self.copies
+                    .lock()
+                    .values()
+                    .filter_map(|copy| search.due(copy)),
+            );
             futures::stream::iter(due)
-                .for_each_concurrent(PARALLEL_CHECKS, |(it, end)| search.step(it, end))
+                .for_each_concurrent(PARALLEL_CHECKS, |(copy, end)| search.step(copy, end))
                 .await;
             node.host.clock.sleep(TICK).await;
         }
@@ -191,10 +198,10 @@ impl Copier {
     async fn compare(&self, source: &Source) {
         loop {
             let is_asked =
-                |it: &&Arc<PartitionCopy>| matches!(it.state.lock().check, Check::Asked(_));
+                |copy: &&Arc<PartitionCopy>| matches!(copy.state.lock().check, Check::Asked(_));
             let asked = Vec::from_iter(self.copies.lock().values().filter(is_asked).cloned());
             futures::stream::iter(asked)
-                .for_each_concurrent(PARALLEL_CHECKS, |it| check::run(&self.node, source, it))
+                .for_each_concurrent(PARALLEL_CHECKS, |copy| check::run(&self.node, source, copy))
                 .await;
             self.node.host.clock.sleep(TICK).await;
         }
@@ -215,36 +222,37 @@ impl Copier {
                 .copies
                 .lock()
                 .get(&key)
-                .filter(|it| Some(it.epoch) == partition.term_epoch())
+                .filter(|copy| Some(copy.epoch) == partition.term_epoch())
                 .cloned();
             let obstacle = copy
                 .as_ref()
-                .and_then(|it| it.obstacle())
+                .and_then(|copy| copy.obstacle())
                 .map(str::to_owned);
-            let state = copy.as_ref().map(|it| it.state.lock());
+            let state = copy.as_ref().map(|copy| copy.state.lock());
             let progress = PartitionProgress {
                 offsets: log.log_start_offset()..log.high_watermark(),
                 is_cold: log.log_start_offset() < log.local_log_start_offset(),
                 verified_in: state
                     .as_ref()
-                    .filter(|it| it.stage == Stage::Verified)
-                    .and_then(|it| Some(it.route?.epoch)),
+                    .filter(|state| state.stage == Stage::Verified)
+                    .and_then(|state| Some(state.route?.epoch)),
                 waiting: state
-                    .and_then(|it| {
-                        it.fault
+                    .and_then(|state| {
+                        state
+                            .fault
                             .clone()
                             .map(|(Fault::Wait(why) | Fault::Stop(why))| why)
-                            .or(it.stall.reason.clone())
+                            .or(state.stall.reason.clone())
                     })
                     .or(obstacle),
                 open: log
                     .producers()
                     .imported_transactions()
                     .iter()
-                    .map(|(id, it)| {
+                    .map(|(id, producer)| {
                         (
                             ProducerIds::of(&import).theirs(*id),
-                            it.current_txn_first_offset,
+                            producer.current_txn_first_offset,
                         )
                     })
                     .collect(),
@@ -271,14 +279,14 @@ impl Copier {
         for (topic, import) in image
             .topics()
             .iter()
-            .filter_map(|it| Some((it, it.import()?)))
+            .filter_map(|topic| Some((topic, topic.import()?)))
         {
             let own = (0..)
                 .zip(topic.partitions())
-                .filter(|it| it.1.leader == Some(self.node.id));
-            all.extend(own.filter_map(|it| {
+                .filter(|entry| entry.1.leader == Some(self.node.id));
+            all.extend(own.filter_map(|entry| {
                 Some((
-                    self.node.host.replicas.by_id(topic.id(), it.0).ok()?,
+                    self.node.host.replicas.by_id(topic.id(), entry.0).ok()?,
                     Arc::clone(import),
                 ))
             }));
@@ -293,17 +301,17 @@ impl Copier {
         let mut old = std::mem::take(&mut *copies);
         let now_ms = self.node.host.clock.now_ms();
         let mut caught_up_ms = now_ms.min(incomplete_since_ms);
-        for (partition, import) in self.led().into_iter().filter(|it| !it.1.is_cancelled) {
+        for (partition, import) in self.led().into_iter().filter(|led| !led.1.is_cancelled) {
             let key = partition.identity();
             if import.stops.contains_key(&key.1) {
                 stopped += 1;
             } else if let Some(epoch) = partition.term_epoch() {
                 let known = old
                     .remove(&key)
-                    .filter(|it| it.epoch == epoch && Arc::ptr_eq(&it.partition, &partition))
+                    .filter(|copy| copy.epoch == epoch && Arc::ptr_eq(&copy.partition, &partition))
                     // A restart can follow the stop before this loop has seen it.
-                    .filter(|it| {
-                        !it.state.lock().has_stopped() || import.start(key.1) <= it.next()
+                    .filter(|copy| {
+                        !copy.state.lock().has_stopped() || import.start(key.1) <= copy.next()
                     });
                 let copy = known.unwrap_or_else(|| {
                     Arc::new(PartitionCopy::new(partition, epoch, &import, now_ms))
@@ -332,7 +340,7 @@ impl Copier {
             .copies
             .lock()
             .iter()
-            .filter(|it| it.1.partition.term_epoch() == Some(it.1.epoch))
+            .filter(|entry| entry.1.partition.term_epoch() == Some(entry.1.epoch))
         {
             if let Some(Fault::Stop(why)) = &copy.state.lock().fault {
                 stops
@@ -361,12 +369,12 @@ impl Copier {
         let mut checked = clock.instant();
         loop {
             clock.sleep(pause).await;
-            let mut copies = Vec::from_iter(self.copies.lock().values().map(|it| {
-                let state = it.state.lock();
+            let mut copies = Vec::from_iter(self.copies.lock().values().map(|copy| {
+                let state = copy.state.lock();
                 let is_lost = state.route.is_none() && !state.is_busy && !state.has_stopped();
-                (Arc::clone(it), is_lost)
+                (Arc::clone(copy), is_lost)
             }));
-            pause = match copies.iter().any(|it| it.1) {
+            pause = match copies.iter().any(|entry| entry.1) {
                 true => MAX_BACKOFF.min(pause * 3 / 2),
                 false => TICK.max(pause / 2),
             };
@@ -375,13 +383,16 @@ impl Copier {
                 checked = clock.instant();
                 source.router.refresh();
             } else {
-                copies.retain(|it| it.1);
+                copies.retain(|entry| entry.1);
             }
             if copies.is_empty() {
                 continue;
             }
-            let mut names =
-                Vec::from_iter(copies.iter().map(|it| it.0.partition.id.topic.to_string()));
+            let mut names = Vec::from_iter(
+                copies
+                    .iter()
+                    .map(|entry| entry.0.partition.id.topic.to_string()),
+            );
             names.dedup();
             let found = source.metadata(Some(&names), false).await.map(topics::of);
             for (copy, is_lost) in copies {
@@ -432,9 +443,9 @@ impl Copier {
                 if state.has_old_route && !state.is_busy {
                     state.fail("its leader at the source has changed".to_owned().into());
                 }
-                if let Some(route) = state.route.filter(|it| {
+                if let Some(route) = state.route.filter(|route| {
                     !state.is_busy
-                        && !busy.contains(&(it.broker, state.is_slow))
+                        && !busy.contains(&(route.broker, state.is_slow))
                         && copy.obstacle().is_none()
                 }) {
                     state.is_busy = true;
@@ -464,7 +475,7 @@ impl Copier {
                     fetch
                         .copies
                         .iter()
-                        .for_each(|it| it.0.state.lock().is_busy = false);
+                        .for_each(|routed| routed.0.state.lock().is_busy = false);
                     (key, line)
                 });
             }

@@ -36,8 +36,8 @@ impl Limits {
     /// Returns the time before which records count as expired.
     pub(super) fn expired_before(self, now_ms: i64) -> Option<i64> {
         self.ms
-            .map(|it| now_ms.saturating_sub(it - it / MARGIN_DIVISOR))
-            .filter(|it| *it > 0)
+            .map(|retention_ms| now_ms.saturating_sub(retention_ms - retention_ms / MARGIN_DIVISOR))
+            .filter(|time| *time > 0)
     }
 }
 
@@ -52,9 +52,9 @@ impl Expiry {
 
     /// Returns `true` if a copy that lags should ask now.
     pub(super) fn take_turn(&mut self, limits: Limits, now_ms: i64) -> bool {
-        let is_due = limits.ms.is_some_and(|it| {
-            let interval_ms = (it / MARGIN_DIVISOR / 2).max(MIN_INTERVAL_MS);
-            self.newest_ms < now_ms.saturating_sub(it / 2)
+        let is_due = limits.ms.is_some_and(|retention_ms| {
+            let interval_ms = (retention_ms / MARGIN_DIVISOR / 2).max(MIN_INTERVAL_MS);
+            self.newest_ms < now_ms.saturating_sub(retention_ms / 2)
                 && now_ms.abs_diff(self.asked_ms) >= interval_ms.unsigned_abs()
         });
         if is_due {

@@ -64,7 +64,7 @@ impl Fetch<'_> {
             return self
                 .copies
                 .iter()
-                .for_each(|it| it.0.note(Err(why.clone().into())));
+                .for_each(|routed| routed.0.note(Err(why.clone().into())));
         }
         Box::pin(bounds::check(self.node, self.source, &self.copies)).await;
         let pause = self.pace.lock().pause(clock.monotonic());
@@ -83,25 +83,26 @@ impl Fetch<'_> {
             Err(why) => {
                 return wanted
                     .iter()
-                    .for_each(|it| it.0.0.note(Err(why.clone().into())));
+                    .for_each(|wanted| wanted.0.0.note(Err(why.clone().into())));
             }
         }
         let until = clock.after(ALONE_TIME);
         let first = strandline_env::random::<u32>() as usize % wanted.len();
-        for it in wanted[first..].iter().chain(&wanted[..first]) {
-            let is_due =
-                it.0.0
-                    .state
-                    .lock()
-                    .stall
-                    .is_due(STALLS, clock.monotonic_ms());
+        for entry in wanted[first..].iter().chain(&wanted[..first]) {
+            let is_due = entry
+                .0
+                .0
+                .state
+                .lock()
+                .stall
+                .is_due(STALLS, clock.monotonic_ms());
             if is_due && !self.is_slow {
-                it.0.0.state.lock().is_slow = true;
+                entry.0.0.state.lock().is_slow = true;
             } else if is_due
                 && clock.instant() < until
                 && self.pace.lock().pause(clock.monotonic()).is_zero()
             {
-                let (routed, _, offset) = *it;
+                let (routed, _, offset) = *entry;
                 let (copy, _) = routed;
                 copy.note(Box::pin(self.fetch_alone(routed, offset, line)).await);
             }
@@ -110,7 +111,7 @@ impl Fetch<'_> {
 
     /// The client for slow fetches has its own list of the brokers.
     async fn find_broker(&self, line: &FetchState) -> Result<(), String> {
-        let has_failed = |it: &Routed| it.0.state.lock().stage == Stage::Bounds;
+        let has_failed = |routed: &Routed| routed.0.state.lock().stage == Stage::Bounds;
         if self.is_slow && (line.wait_ms == 0 || self.copies.iter().any(has_failed)) {
             self.source.metadata(Some(&[]), false).await?;
         }
@@ -160,7 +161,7 @@ impl Fetch<'_> {
     ) -> Result<Option<FetchResponse>, String> {
         let has_backlog = wanted
             .iter()
-            .any(|(it, _, offset)| it.0.state.lock().source_end > *offset);
+            .any(|(routed, _, offset)| routed.0.state.lock().source_end > *offset);
         let wait_ms = if has_backlog {
             line.wait_ms
         } else {
@@ -185,14 +186,14 @@ impl Fetch<'_> {
             positions.collect::<HashMap<_, _>>(),
             limits,
         );
-        response.await.map_err(|it| explain(it, "READ"))
+        response.await.map_err(|error| explain(error, "READ"))
     }
 
     async fn take(&self, wanted: &[Wanted<'_>], response: FetchResponse) {
         let names = BTreeMap::from_iter(
             wanted
                 .iter()
-                .map(|(it, id, _)| (*id, it.0.partition.id.topic.as_str())),
+                .map(|(routed, id, _)| (*id, routed.0.partition.id.topic.as_str())),
         );
         let mut bytes = 0;
         let mut answers = HashMap::new();
@@ -201,7 +202,10 @@ impl Fetch<'_> {
                 .get(&TopicId(topic.topic_id))
                 .filter(|_| topic.topic.is_empty());
             for data in &topic.partitions {
-                bytes += data.records.as_ref().map_or(0, |it| it.len() as u64);
+                bytes += data
+                    .records
+                    .as_ref()
+                    .map_or(0, |records| records.len() as u64);
                 answers.insert(
                     (
                         name.copied().unwrap_or(topic.topic.as_str()),
@@ -221,7 +225,7 @@ impl Fetch<'_> {
             let unchanged = || PartitionData::default().with_high_watermark(state.source_end);
             let data = answers
                 .get(&(id.topic.as_str(), id.partition))
-                .map_or_else(unchanged, |it| (*it).clone());
+                .map_or_else(unchanged, |answer| (*answer).clone());
             state
                 .stall
                 .note_response(data.high_watermark > *offset, has_room);
@@ -252,7 +256,11 @@ impl Fetch<'_> {
             .fetch(offset, line.wait_ms, self.fetch_bytes())
             .await
             .map_err(reading)?;
-        self.charge(data.records.as_ref().map_or(0, |it| it.len() as u64));
+        self.charge(
+            data.records
+                .as_ref()
+                .map_or(0, |records| records.len() as u64),
+        );
         let offsets = offset..data.high_watermark;
         let newest_ms = copy.state.lock().expiry.newest_ms;
         if has_records(&data) || offsets.is_empty() {

@@ -73,7 +73,7 @@ impl Search<'_> {
             let (id, index) = copy.partition.identity();
             let change = ChangeImport::Confirm(id, index, end);
             let stored = self.node.metadata.change_import(change).await;
-            stored.map_err(|it| it.to_string())?;
+            stored.map_err(|error| error.to_string())?;
         }
         tracing::info!(partition = %copy.partition.id, "the copy has missed no tombstone in its outage");
         Ok(())
@@ -97,8 +97,8 @@ impl Search<'_> {
         let log = &routed.0.partition.log;
         let start = self.offset(routed, EARLIEST, false).await?;
         let open = log.producers().imported_transactions().into_iter();
-        let mut firsts = open.map(|it| it.1.current_txn_first_offset);
-        if let Some(first) = firsts.find(|it| (start..stable_end).contains(it)) {
+        let mut firsts = open.map(|transaction| transaction.1.current_txn_first_offset);
+        if let Some(first) = firsts.find(|first| (start..stable_end).contains(first)) {
             return Err(recheck::missed("marker of the transaction", first));
         }
         let mut offsets = start.max(log.log_start_offset())..end.min(stable_end);
@@ -140,8 +140,8 @@ impl Search<'_> {
                     let data = check::read_source(node, &alone, unread, &mut wait_ms).await?;
                     let bytes = data
                         .iter()
-                        .flat_map(|it| &it.records)
-                        .map(|it| it.len() as u64);
+                        .flat_map(|data| &data.records)
+                        .map(|records| records.len() as u64);
                     self.pay(bytes.sum()).await;
                     data
                 }

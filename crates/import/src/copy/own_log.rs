@@ -22,9 +22,9 @@ pub(super) async fn last_batch(
     if end <= log.local_log_start_offset() {
         let read = from_bucket(partition, end - 1, 1, end)
             .await
-            .map_err(|it| failed(&it))?;
+            .map_err(|error| failed(&error))?;
         let mut bytes = read.ok_or_else(|| failed(&"the bucket is busy"))?;
-        return take_fetched(&mut bytes, 0).map_err(|it| failed(&it));
+        return take_fetched(&mut bytes, 0).map_err(|error| failed(&error));
     }
     if log.written_end_offset() < end {
         return Err(failed(&"it is not written yet"));
@@ -35,8 +35,8 @@ pub(super) async fn last_batch(
         .run(move || log.reader().read(end - 1, 1, end, true)?.batches())
         .await;
     Ok(read
-        .map_err(|it| failed(&it))?
-        .map_err(|it| failed(&it))?
+        .map_err(|error| failed(&error))?
+        .map_err(|error| failed(&error))?
         .pop())
 }
 
@@ -74,16 +74,19 @@ pub(super) async fn read_committed(
     .await?;
     let mut rest = bytes.clone();
     let mut end = offset;
-    while let Some(batch) = take_fetched(&mut rest, 0).map_err(|it| it.to_string())? {
+    while let Some(batch) = take_fetched(&mut rest, 0).map_err(|error| error.to_string())? {
         end = batch.header().next_offset();
     }
     let local = reads::aborted_locally(partition, &node.host.io, offset, end).await;
-    let aborted = local.map_err(|it| it.to_string())?.complete().await;
-    let aborted = aborted.map_err(|it| it.to_string())?.into_iter().map(|it| {
-        AbortedTransaction::default()
-            .with_producer_id(it.producer_id.into())
-            .with_first_offset(it.first_offset)
-    });
+    let aborted = local.map_err(|error| error.to_string())?.complete().await;
+    let aborted = aborted
+        .map_err(|error| error.to_string())?
+        .into_iter()
+        .map(|transaction| {
+            AbortedTransaction::default()
+                .with_producer_id(transaction.producer_id.into())
+                .with_first_offset(transaction.first_offset)
+        });
     Ok(PartitionData::default()
         .with_records(Some(bytes))
         .with_last_stable_offset(partition.log.offsets().last_stable)
@@ -107,7 +110,7 @@ async fn read_at(
     };
     let (visible, plan) = Reader::of(partition)
         .plan_read(&request)
-        .map_err(|it| it.to_string())?;
+        .map_err(|error| error.to_string())?;
     if plan == ReadPlan::Remote
         && let Some(bytes) = from_bucket(partition, offset, max_bytes, visible.upper).await?
     {
@@ -116,11 +119,11 @@ async fn read_at(
     let partition = Arc::clone(partition);
     let read = node.host.io.run(move || {
         let read = Reader::of(&partition).read_local(offset, max_bytes, visible.upper, true, true);
-        read.map_err(|it| it.to_string())?
+        read.map_err(|error| error.to_string())?
             .join(usize::MAX, || ())
-            .map_err(|it| it.to_string())
+            .map_err(|error| error.to_string())
     });
-    read.await.map_err(|it| it.to_string())?
+    read.await.map_err(|error| error.to_string())?
 }
 
 async fn from_bucket(
@@ -133,6 +136,6 @@ async fn from_bucket(
         .read_remote(offset, max_bytes, end, true, &Cutoff::default())
         .await;
     Ok(read
-        .map_err(|it| it.to_string())?
-        .map(|it| it.take().parts.concat().into()))
+        .map_err(|error| error.to_string())?
+        .map(|read| read.take().parts.concat().into()))
 }

@@ -51,10 +51,8 @@ impl Pace {
     pub(super) fn rate(&mut self, now: Duration) -> u64 {
         let passed = now.saturating_sub(self.window.0);
         if passed >= WINDOW && self.pause(now) < CREDIT {
-            (self.rate, self.window) = (
-                (self.window.1 as f64 / passed.as_secs_f64()) as u64,
-                (now, 0),
-            );
+            self.rate = (self.window.1 as f64 / passed.as_secs_f64()) as u64;
+            self.window = (now, 0);
         }
         self.rate
     }

@@ -76,7 +76,8 @@ pub(super) enum Stage {
 
 impl State {
     pub(super) fn fail(&mut self, fault: Fault) {
-        (self.route, self.stage) = (None, Stage::Bounds);
+        self.route = None;
+        self.stage = Stage::Bounds;
         self.stall.end();
         self.has_old_route = false;
         if !self.has_stopped() {
@@ -88,7 +89,8 @@ impl State {
         self.horizon.advance(reached, self.source_end, now_ms);
         self.caught_up.advance(reached, self.source_end, now_ms);
         if reached >= self.source_end {
-            (self.is_slow, self.lowered_tombstone_ms) = (false, None);
+            self.is_slow = false;
+            self.lowered_tombstone_ms = None;
             self.recheck.outage_end = None;
         }
     }
@@ -108,8 +110,8 @@ impl PartitionCopy {
         let segments = partition.log.segments().statuses();
         let newest = segments
             .iter()
-            .rfind(|it| it.bytes > 0)
-            .map(|it| it.largest_timestamp);
+            .rfind(|segment| segment.bytes > 0)
+            .map(|segment| segment.largest_timestamp);
         let mut recheck = Recheck::default();
         // The previous leader may have ended before it noticed a missed marker.
         if is_compacted(import) && !partition.log.producers().imported_transactions().is_empty() {
@@ -167,16 +169,17 @@ impl PartitionCopy {
 
     /// Returns `true` if the source compacts the topic.
     pub(super) fn is_compacted(&self, node: &Node) -> bool {
-        self.import(node).is_some_and(|it| is_compacted(&it))
+        self.import(node)
+            .is_some_and(|import| is_compacted(&import))
     }
 
     pub(super) fn limits(&self, node: &Node) -> Limits {
         let config = self.partition.config();
         let own = config.retention();
-        let limit = |it: i64| (it >= 0 && config.cleanup_policy.delete).then_some(it);
+        let limit = |value: i64| (value >= 0 && config.cleanup_policy.delete).then_some(value);
         let source_bytes = self
             .import(node)
-            .and_then(|it| it.settings.get("retention.bytes")?.parse().ok());
+            .and_then(|import| import.settings.get("retention.bytes")?.parse().ok());
         Limits {
             ms: limit(own.ms),
             bytes: limit(own.bytes),
@@ -221,7 +224,7 @@ impl PartitionCopy {
             .topics()
             .by_id(self.partition.log.topic_id())?
             .import()
-            .filter(|it| !it.is_cancelled)
+            .filter(|import| !import.is_cancelled)
             .cloned()
     }
 
@@ -250,7 +253,7 @@ impl PartitionCopy {
         state.short_since_ms = (source.end < next).then(|| state.short_since_ms.unwrap_or(now_ms));
         if state
             .short_since_ms
-            .is_some_and(|it| !is_steady && now_ms - it < UNSTEADY_MS)
+            .is_some_and(|since_ms| !is_steady && now_ms - since_ms < UNSTEADY_MS)
         {
             return Err("the source's leader has not reached the copy's end yet"
                 .to_owned()
@@ -264,7 +267,7 @@ impl PartitionCopy {
                 .max(self.partition.log.log_start_offset());
         state.recheck.outage_end = has_overlap.then_some(next);
         // The source may have lost the records up to the goal.
-        state.recheck.goal.take_if(|it| it.1 > source.end);
+        state.recheck.goal.take_if(|goal| goal.1 > source.end);
         state.stage = if has_overlap {
             Stage::LastBatch
         } else {
@@ -298,7 +301,8 @@ impl PartitionCopy {
         let is_silent = fetched.is_empty() && !is_gap;
         let stage = {
             let mut state = self.state.lock();
-            (state.source_end, state.fault) = (source_end, None);
+            state.source_end = source_end;
+            state.fault = None;
             if !fetched.is_empty() || is_gap {
                 state.stall.end();
             }
@@ -315,7 +319,10 @@ impl PartitionCopy {
             _ => start,
         };
         let bytes = fetched.iter().map(Batch::size_in_bytes).sum();
-        let newest_ms = fetched.iter().map(|it| it.header().max_timestamp).max();
+        let newest_ms = fetched
+            .iter()
+            .map(|batch| batch.header().max_timestamp)
+            .max();
         if end < start && reach > 0 {
             let open = self.partition.log.producers().imported_transactions();
             fetched.splice(0..0, batches::aborts(&open, end..start, &fetched, now_ms)?);
@@ -334,14 +341,12 @@ impl PartitionCopy {
             .expiry
             .note_copied(bytes, reached - next, newest_ms.unwrap_or(0));
         // If the source has records in the gap after all, the comparison finds them.
-        (state.must_commit, state.stage) = (
-            end,
-            if reach > next {
-                Stage::Bounds
-            } else {
-                Stage::Verified
-            },
-        );
+        state.must_commit = end;
+        state.stage = if reach > next {
+            Stage::Bounds
+        } else {
+            Stage::Verified
+        };
         Ok(())
     }
 
@@ -354,16 +359,18 @@ impl PartitionCopy {
         end: Offset,
     ) -> Result<(), Fault> {
         let has_records = end > self.start().max(self.partition.log.log_start_offset());
-        let is_joined = fetched.first().is_some_and(|it| batches::spans(it, end));
+        let is_joined = fetched
+            .first()
+            .is_some_and(|batch| batches::spans(batch, end));
         if stage == Stage::LastBatch || has_records && is_joined {
             self.compare(node, fetched.first(), self.is_compacted(node))
                 .await?;
-            fetched.retain(|it| it.header().last_offset() >= end);
+            fetched.retain(|batch| batch.header().last_offset() >= end);
         }
         if let Some(first) = fetched.first_mut().filter(|_| is_joined) {
             let joined = first.clone();
             let rest = tokio::task::spawn_blocking(move || batches::rest(joined, end));
-            *first = rest.await.map_err(|it| it.to_string())??;
+            *first = rest.await.map_err(|error| error.to_string())??;
         }
         Ok(())
     }
@@ -372,7 +379,7 @@ impl PartitionCopy {
     pub(super) fn note_tombstone_ms(&self, node: &Node, limit_ms: i64) {
         if self
             .import(node)
-            .is_some_and(|it| limit_ms < tombstone_ms(&it))
+            .is_some_and(|import| limit_ms < tombstone_ms(&import))
         {
             self.state.lock().lowered_tombstone_ms = Some(limit_ms);
         }
@@ -397,7 +404,7 @@ impl PartitionCopy {
             let (id, index) = self.partition.identity();
             let change = ChangeImport::Doubt(id, index, end);
             let stored = within(node, "the controller", node.metadata.change_import(change));
-            stored.await?.map_err(|it| it.to_string())?;
+            stored.await?.map_err(|error| error.to_string())?;
         }
         if compacts {
             self.state.lock().recheck.note_gap();
@@ -417,8 +424,8 @@ impl PartitionCopy {
                 .run(move || Leader::of(&partition).delete_records(start));
             within(node, "the disk", job)
                 .await?
-                .map_err(|it| it.to_string())?
-                .map_err(|it| it.to_string())?;
+                .map_err(|error| error.to_string())?
+                .map_err(|error| error.to_string())?;
         }
         Ok(())
     }
@@ -445,14 +452,14 @@ impl PartitionCopy {
             if is_cold
                 && theirs
                     .as_ref()
-                    .is_some_and(|it| rules::is_rewritten(&ours, it))
+                    .is_some_and(|theirs| rules::is_rewritten(&ours, theirs))
             {
                 return Ok(());
             }
             rules::check_same(&ours, theirs.as_ref(), is_compacted)
         })
         .await
-        .map_err(|it| it.to_string())??;
+        .map_err(|error| error.to_string())??;
         let mut state = self.state.lock();
         state.expiry.note_copied(0, 0, written_ms);
         if written_ms <= node.host.clock.now_ms() {
@@ -477,13 +484,13 @@ impl PartitionCopy {
         self.import(node).ok_or("the import has ended")?;
         appender
             .append_imported(all, end, self.epoch)
-            .map_err(|it| it.to_string())
+            .map_err(|error| error.to_string())
     }
 }
 
 fn is_compacted(import: &TopicImport) -> bool {
     let policy = import.settings.get("cleanup.policy");
-    policy.is_some_and(|it| it.contains("compact"))
+    policy.is_some_and(|policy| policy.contains("compact"))
 }
 
 fn tombstone_ms(import: &TopicImport) -> i64 {

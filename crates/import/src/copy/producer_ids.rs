@@ -55,13 +55,13 @@ mod tests {
         let mut all = BTreeSet::new();
         for imports in 1..64 {
             all.insert(7);
-            assert!(all.iter().all(|it| ids.theirs(ids.own(*it)) == *it));
-            all = all.into_iter().map(|it| ids.own(it)).collect();
-            assert!(all.len() == imports && all.iter().all(|it| *it >= IMPORTED_PRODUCER));
+            assert!(all.iter().all(|id| ids.theirs(ids.own(*id)) == *id));
+            all = all.into_iter().map(|id| ids.own(id)).collect();
+            assert!(all.len() == imports && all.iter().all(|id| *id >= IMPORTED_PRODUCER));
         }
         let earlier = ProducerIds::of(&TopicImport::default());
         assert_eq!(
-            [7, IMPORTED_PRODUCER | 7].map(|it| earlier.own(it)),
+            [7, IMPORTED_PRODUCER | 7].map(|id| earlier.own(id)),
             [IMPORTED_PRODUCER | 7; 2]
         );
     }

@@ -38,31 +38,35 @@ impl Recheck {
     }
 
     pub(super) fn raise(&mut self, end: Offset) {
-        (self.end, self.goal) = (self.end.max(Some(end)), None);
+        self.end = self.end.max(Some(end));
+        self.goal = None;
     }
 
     /// Returns the end of the records to compare now.
     pub(super) fn due(&self, high_watermark: Offset, now_ms: i64) -> Option<Offset> {
-        let has_caught_up = self.goal.is_none_or(|it| it.1 <= high_watermark);
+        let has_caught_up = self.goal.is_none_or(|goal| goal.1 <= high_watermark);
         self.end
             .filter(|_| has_caught_up && now_ms >= self.retry_ms && self.check().is_ok())
     }
 
     /// Takes the first extra record that a comparison up to `end` has found.
     pub(super) fn note(&mut self, end: Offset, found: Result<Option<Offset>, Fault>, now_ms: i64) {
-        (self.goal, self.fault) = (None, None);
+        self.goal = None;
+        self.fault = None;
         match found {
             // The first time, the source may have replaced it with a record that the copy still lacked.
             Ok(Some(offset)) if self.extra == Some(offset) => {
                 self.fault = Some(missed("tombstone or marker of the record", offset));
             }
             Ok(extra) => {
-                (self.extra, self.pause_ms) = (extra, 0);
-                self.end.take_if(|it| *it == end && extra.is_none());
+                self.extra = extra;
+                self.pause_ms = 0;
+                self.end.take_if(|stored| *stored == end && extra.is_none());
             }
             Err(fault) => {
                 self.pause_ms = (self.pause_ms * 2).clamp(FIRST_PAUSE_MS, MAX_PAUSE_MS);
-                (self.fault, self.retry_ms) = (Some(fault), now_ms + self.pause_ms);
+                self.fault = Some(fault);
+                self.retry_ms = now_ms + self.pause_ms;
             }
         }
     }

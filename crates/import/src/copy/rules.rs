@@ -48,7 +48,7 @@ pub(super) fn check_same(
     is_compacted: bool,
 ) -> Result<(), Fault> {
     let own = ours.header();
-    let is_same = match theirs.filter(|it| it.header().base_offset <= own.last_offset()) {
+    let is_same = match theirs.filter(|batch| batch.header().base_offset <= own.last_offset()) {
         None => is_compacted || own.record_count == 0,
         // A source that compacts in its bucket leaves an empty batch without a producer.
         Some(theirs) if is_compacted && is_rewritten(theirs, ours) => true,
@@ -72,7 +72,7 @@ pub(super) fn check_same(
                     || is_compacted && shared_records_agree(ours, theirs) == Some(true))
         }
     };
-    match is_same || theirs.is_some_and(|it| is_recompressed(ours, it, is_compacted)) {
+    match is_same || theirs.is_some_and(|theirs| is_recompressed(ours, theirs, is_compacted)) {
         true => Ok(()),
         false => Err(Fault::Stop(format!(
             "the source differs from the copy at offset {}: it was truncated or recreated",
@@ -109,7 +109,7 @@ fn is_recompressed(ours: &Batch, theirs: &Batch, is_compacted: bool) -> bool {
     let shared = own.base_offset.max(other.base_offset)..=own.last_offset();
     let [ours, theirs] = [ours, theirs].map(|batch| {
         let mut all = decode(batch)?;
-        all.retain(|it| shared.contains(&it.offset));
+        all.retain(|record| shared.contains(&record.offset));
         Some(all)
     });
     ours.is_some() && ours == theirs
@@ -128,10 +128,10 @@ fn decode(batch: &Batch) -> Option<Vec<Record>> {
 /// Either side may have removed records.
 fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
     let ours = decode(ours)?;
-    Some(decode(theirs)?.iter().all(|it| {
-        ours.binary_search_by_key(&it.offset, |own| own.offset)
+    Some(decode(theirs)?.iter().all(|record| {
+        ours.binary_search_by_key(&record.offset, |own| own.offset)
             .ok()
-            .is_none_or(|at| ours[at] == *it)
+            .is_none_or(|at| ours[at] == *record)
     }))
 }
 
@@ -183,10 +183,8 @@ impl Stall {
     pub(super) fn note_silence(&mut self, reason: String, waited_ms: i32, now_ms: i64) {
         // A source that is only slow responds at the next, longer wait.
         let is_lasting = waited_ms >= 1000;
-        (self.reason, self.retry_ms) = (
-            is_lasting.then_some(reason),
-            now_ms + i64::from(waited_ms) * i64::from(is_lasting) * 2,
-        );
+        self.reason = is_lasting.then_some(reason);
+        self.retry_ms = now_ms + i64::from(waited_ms) * i64::from(is_lasting) * 2;
     }
 
     pub(super) fn is_due(&self, responses: u32, now_ms: i64) -> bool {
@@ -205,7 +203,7 @@ pub(super) const TOMBSTONE_KEYS: [&str; 2] = ["cleanup.policy", "delete.retentio
 pub(super) fn tombstone_ms<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> i64 {
     let [policy, limit] = TOMBSTONE_KEYS.map(setting);
     match limit.map_or(Ok(0), str::parse) {
-        Ok(ms @ 0..) if policy.is_some_and(|it| it.contains("compact")) => ms,
+        Ok(ms @ 0..) if policy.is_some_and(|policy| policy.contains("compact")) => ms,
         _ => i64::MAX,
     }
 }
@@ -258,7 +256,7 @@ mod tests {
         let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, base);
         values
             .iter()
-            .for_each(|it| builder.append(5, None, Some(&[*it]), &[]).unwrap());
+            .for_each(|value| builder.append(5, None, Some(&[*value]), &[]).unwrap());
         let built = builder.build().unwrap();
         Batch::build(
             &BatchHeader {
@@ -274,13 +272,13 @@ mod tests {
     fn a_joined_or_emptied_batch_matches_only_the_same_records() {
         let ours = batch(10, b"abc");
         let last = |values| {
-            let it = batch(12, values);
+            let built = batch(12, values);
             Batch::build(
                 &BatchHeader {
                     last_offset_delta: 0,
-                    ..it.header()
+                    ..built.header()
                 },
-                it.body().clone(),
+                built.body().clone(),
             )
         };
         assert!(is_rewritten(&ours, &last(b"c")));

@@ -16,8 +16,8 @@ const ACLS_PER_REQUEST: usize = 2000;
 /// Returns the names of the topics that are being copied.
 fn running(image: &Image) -> Vec<String> {
     let all = image.topics().iter();
-    let all = all.filter(|it| it.import().is_some_and(|it| !it.is_cancelled));
-    all.map(|it| it.name().to_string()).collect()
+    let all = all.filter(|topic| topic.import().is_some_and(|import| !import.is_cancelled));
+    all.map(|topic| topic.name().to_string()).collect()
 }
 
 fn local(image: &Image) -> BTreeSet<Acl> {
@@ -57,16 +57,16 @@ async fn list(source: &Source) -> Result<BTreeSet<Acl>> {
 pub(super) fn forecast(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<String> {
     let ours = local(image);
     let known = image.copied_acls();
-    let is_copied = |acl| known.is_some_and(|it| it.copied.contains(acl));
+    let is_copied = |acl| known.is_some_and(|known| known.copied.contains(acl));
     let fences = ours
         .iter()
-        .filter(|it| denies_write(it) && belongs(it, names) && !is_copied(it));
+        .filter(|acl| denies_write(acl) && belongs(acl, names) && !is_copied(acl));
     let mut notes = Vec::from_iter(
-        fences.map(|it| format!("a denial here stays after the promotion: {}", describe(it))),
+        fences.map(|acl| format!("a denial here stays after the promotion: {}", describe(acl))),
     );
     let own = theirs
         .iter()
-        .filter(|it| ours.contains(it) && !is_copied(it));
+        .filter(|acl| ours.contains(acl) && !is_copied(acl));
     if let count @ 1.. = own.count() {
         notes.push(format!(
             "{count} of the source's ACLs exist here already, and will not follow its revocations"
@@ -85,7 +85,7 @@ pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result
     let resumed = running(&node.metadata.image());
     let (ignored, granted) = all
         .into_iter()
-        .partition(|it| is_repeated && may_be_fence(it, &resumed));
+        .partition(|acl| is_repeated && may_be_fence(acl, &resumed));
     let changes = AclChanges {
         granted,
         ignored,
@@ -97,7 +97,7 @@ pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result
 /// Applies the source's changes, and adds the ACLs of the topics `new`. Changes nothing after a failed listing.
 pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Result<()> {
     let image = node.metadata.image();
-    if !image.import().is_some_and(|it| it.copies_acls)
+    if !image.import().is_some_and(|import| import.copies_acls)
         || !node.has_import_level() && new.is_empty()
     {
         return Ok(());
@@ -111,8 +111,8 @@ pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Resu
     };
     let running = running(&image);
     if !node.has_import_level() {
-        let only_new = theirs.into_iter().filter(|it| {
-            it.pattern.kind == ResourceType::Topic && belongs(it, new) && !belongs(it, &running)
+        let only_new = theirs.into_iter().filter(|acl| {
+            acl.pattern.kind == ResourceType::Topic && belongs(acl, new) && !belongs(acl, &running)
         });
         return create(node, &Vec::from_iter(only_new)).await;
     }
@@ -140,7 +140,7 @@ fn changes(
     let mut changes = AclChanges::default();
     for acl in theirs
         .iter()
-        .filter(|it| known.is_none_or(|known| !known.has(it)) && belongs(it, &names))
+        .filter(|acl| known.is_none_or(|known| !known.has(acl)) && belongs(acl, &names))
     {
         // An import from before level 3 does not know which ones were deleted here.
         let may_be_deleted = known.is_none() && belongs(acl, running);
@@ -149,23 +149,25 @@ fn changes(
             false => changes.granted.push(acl.clone()),
         }
     }
-    let exceptions = theirs.iter().filter(|it| {
+    let exceptions = theirs.iter().filter(|acl| {
         // Such a denial that comes after its grant may be a fence.
-        let is_needed = || match denies_all_writers(it) {
-            true => is_exception(it, &changes.granted, &names),
-            false => is_exception(it, theirs, &names),
+        let is_needed = || match denies_all_writers(acl) {
+            true => is_exception(acl, &changes.granted, &names),
+            false => is_exception(acl, theirs, &names),
         };
-        known.is_none_or(|known| !known.has(it))
+        known.is_none_or(|known| !known.has(acl))
             && is_needed()
-            && !belongs(it, &names)
-            && !belongs(it, others)
+            && !belongs(acl, &names)
+            && !belongs(acl, others)
     });
     let exceptions = Vec::from_iter(exceptions.cloned());
     changes.granted.extend(exceptions);
     // An ACL whose topics are deleted must go too, or it would apply to later ones.
-    let gone = known.iter().flat_map(|it| it.copied.difference(theirs));
+    let gone = known
+        .iter()
+        .flat_map(|known| known.copied.difference(theirs));
     changes.revoked.extend(
-        gone.filter(|it| belongs(it, running) || !belongs(it, others))
+        gone.filter(|acl| belongs(acl, running) || !belongs(acl, others))
             .cloned(),
     );
     changes
@@ -178,9 +180,9 @@ fn keep_cluster_open(node: &Node, granted: &mut Vec<Acl>) {
         && !image
             .acls()
             .iter()
-            .any(|it| it.0.kind == ResourceType::Cluster)
+            .any(|acl| acl.0.kind == ResourceType::Cluster)
     {
-        granted.retain(|it| it.pattern.kind != ResourceType::Cluster);
+        granted.retain(|acl| acl.pattern.kind != ResourceType::Cluster);
     }
 }
 
@@ -190,32 +192,32 @@ fn spare_moved_clients(image: &Image, revoked: &mut Vec<Acl>) {
         acl.entry.permission == Permission::Allow
             && (acl.pattern.kind == ResourceType::Topic) == on_topic
     };
-    if !revoked.iter().any(|it| is_grant(it, false)) {
+    if !revoked.iter().any(|acl| is_grant(acl, false)) {
         return;
     }
     let promoted = image
         .topics()
         .iter()
-        .filter(|it| it.promoted_ms().is_some());
-    let promoted = Vec::from_iter(promoted.map(|it| it.name().to_string()));
-    let moved = local(image).into_iter().filter(|it| {
-        is_grant(it, true)
+        .filter(|topic| topic.promoted_ms().is_some());
+    let promoted = Vec::from_iter(promoted.map(|topic| topic.name().to_string()));
+    let moved = local(image).into_iter().filter(|acl| {
+        is_grant(acl, true)
             && !promoted.is_empty()
-            && belongs(it, &promoted)
-            && !revoked.contains(it)
+            && belongs(acl, &promoted)
+            && !revoked.contains(acl)
     });
-    let moved = BTreeSet::from_iter(moved.map(|it| it.entry.principal));
-    revoked.retain(|it| !is_grant(it, false) || !moved.contains(&it.entry.principal));
+    let moved = BTreeSet::from_iter(moved.map(|acl| acl.entry.principal));
+    revoked.retain(|acl| !is_grant(acl, false) || !moved.contains(&acl.entry.principal));
 }
 
 /// A grant that stays although the source has revoked it must not become wider.
 fn spare_denials(image: &Image, theirs: &BTreeSet<Acl>, revoked: &mut Vec<Acl>) {
     let known = image.copied_acls().into_iter();
-    let mut kept = BTreeSet::from_iter(known.flat_map(|it| it.copied.difference(theirs)));
+    let mut kept = BTreeSet::from_iter(known.flat_map(|known| known.copied.difference(theirs)));
     for acl in revoked.iter() {
         kept.remove(acl);
     }
-    revoked.retain(|it| !kept.iter().any(|grant| limits(it, grant)));
+    revoked.retain(|acl| !kept.iter().any(|grant| limits(acl, grant)));
 }
 
 /// Sends the grants first, so that no resource is without ACLs in between.
@@ -236,7 +238,7 @@ async fn change(node: &Node, mut rest: AclChanges) -> Result<()> {
             is_open_by_default: rest.is_open_by_default,
         };
         let changed = node.metadata.change_import(ChangeImport::Acls(some)).await;
-        changed.map_err(|it| format!("cannot copy the ACLs: {it}"))?;
+        changed.map_err(|error| format!("cannot copy the ACLs: {error}"))?;
         if rest.granted.is_empty() && rest.revoked.is_empty() {
             return Ok(());
         }
@@ -249,9 +251,9 @@ async fn create(node: &Node, all: &[Acl]) -> Result<()> {
             .metadata
             .create_acls(some.to_vec())
             .await
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         for (acl, result) in some.iter().zip(results) {
-            result.map_err(|it| format!("{}: {it}", describe(acl)))?;
+            result.map_err(|error| format!("{}: {error}", describe(acl)))?;
         }
     }
     Ok(())
@@ -266,15 +268,16 @@ pub(super) fn write_denials(image: &Image, names: &[String]) -> Vec<String> {
     let copied = known
         .copied
         .iter()
-        .filter(|it| denies_write(it) && belongs(it, names));
-    let copied = copied.map(|it| format!("the source's denial applies here too: {}", describe(it)));
+        .filter(|acl| denies_write(acl) && belongs(acl, names));
+    let copied =
+        copied.map(|acl| format!("the source's denial applies here too: {}", describe(acl)));
     let ours = local(image);
     let fences = known
         .left_alone
         .iter()
-        .filter(|it| may_be_fence(it, names) && !ours.contains(it));
+        .filter(|acl| may_be_fence(acl, names) && !ours.contains(acl));
     let why = "a later denial of Write to all users is not copied";
-    let fences = fences.map(|it| format!("ACL only at the source ({why}): {}", describe(it)));
+    let fences = fences.map(|acl| format!("ACL only at the source ({why}): {}", describe(acl)));
     copied.chain(fences).collect()
 }
 
@@ -288,7 +291,7 @@ pub(super) async fn differences(
         .metadata
         .image()
         .import()
-        .is_some_and(|it| it.copies_acls)
+        .is_some_and(|import| import.copies_acls)
     {
         return Ok(Vec::new());
     }
@@ -298,20 +301,20 @@ pub(super) async fn differences(
     let copied = image.copied_acls();
     let missing = theirs
         .difference(&ours)
-        .filter(|it| belongs(it, names) || is_exception(it, &ours, names))
-        .filter(|it| !may_be_fence(it, names) || !copied.is_some_and(|known| known.has(it)))
-        .map(|it| format!("ACL only at the source: {}", describe(it)));
+        .filter(|acl| belongs(acl, names) || is_exception(acl, &ours, names))
+        .filter(|acl| !may_be_fence(acl, names) || !copied.is_some_and(|known| known.has(acl)))
+        .map(|acl| format!("ACL only at the source: {}", describe(acl)));
     let extra = ours
         .difference(&theirs)
-        .filter(|it| belongs(it, names))
-        .map(|it| {
-            let is_kept = copied.is_some_and(|known| known.copied.contains(it));
+        .filter(|acl| belongs(acl, names))
+        .map(|acl| {
+            let is_kept = copied.is_some_and(|known| known.copied.contains(acl));
             let why = if is_kept {
                 " (revoked at the source, but a moved client needs it, or the resource would be open to all)"
             } else {
                 ""
             };
-            format!("ACL only here{why}: {}", describe(it))
+            format!("ACL only here{why}: {}", describe(acl))
         });
     Ok(missing.chain(extra).collect())
 }

@@ -8,9 +8,9 @@ use crate::source::acls::belongs;
 /// Returns the names of the other topics, which clients may use here.
 pub(super) fn others(image: &Image) -> Vec<String> {
     let all = image.topics().iter();
-    let all = all.filter(|it| it.import().is_none_or(|it| it.is_cancelled));
-    let all = all.filter(|it| !it.name().is_internal());
-    all.map(|it| it.name().to_string()).collect()
+    let all = all.filter(|topic| topic.import().is_none_or(|import| import.is_cancelled));
+    let all = all.filter(|topic| !topic.name().is_internal());
+    all.map(|topic| topic.name().to_string()).collect()
 }
 
 /// Returns `true` if `denial` makes an exception to a wider grant that covers one of these topics.
@@ -23,14 +23,14 @@ pub(super) fn is_exception<'a>(
     (denial.pattern.kind, denial.entry.permission) == (ResourceType::Topic, Permission::Deny)
         && grants
             .into_iter()
-            .any(|it| limits(denial, it) && belongs(it, names))
+            .any(|grant| limits(denial, grant) && belongs(grant, names))
 }
 
 /// Returns `true` if a denial takes a user's resources from a grant that is at least as wide.
 pub(super) fn limits(denial: &Acl, grant: &Acl) -> bool {
     let users = [&grant.entry.principal, &denial.entry.principal];
     (denial.entry.permission, grant.entry.permission) == (Permission::Deny, Permission::Allow)
-        && (users[0] == users[1] || users.iter().any(|it| *it == "User:*"))
+        && (users[0] == users[1] || users.iter().any(|user| *user == "User:*"))
         && covers(&grant.pattern, &denial.pattern)
 }
 
@@ -45,7 +45,8 @@ fn covers(wide: &ResourcePattern, narrow: &ResourcePattern) -> bool {
 /// Returns the source's ACLs with which an import of these topics begins.
 pub(super) fn first(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<Acl> {
     let others = others(image);
-    let is_wanted =
-        |it: &&Acl| belongs(it, names) || is_exception(it, theirs, names) && !belongs(it, &others);
+    let is_wanted = |acl: &&Acl| {
+        belongs(acl, names) || is_exception(acl, theirs, names) && !belongs(acl, &others)
+    };
     theirs.iter().filter(is_wanted).cloned().collect()
 }

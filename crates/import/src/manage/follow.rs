@@ -53,16 +53,18 @@ async fn update(
     theirs: &SourceTopic,
     now: &Settings,
 ) -> std::result::Result<(), RequestError> {
-    let Some(copy) = ours
-        .import()
-        .filter(|it| !it.is_cancelled && (it.source_id.is_zero() || it.source_id == theirs.id))
-    else {
+    let Some(copy) = ours.import().filter(|import| {
+        !import.is_cancelled && (import.source_id.is_zero() || import.source_id == theirs.id)
+    }) else {
         return Ok(());
     };
     // Kafka Streams deletes these records as soon as it has processed them, so none that it needs is lost.
     if purges::is_purged(ours.name(), now)
         && !copy.stops.is_empty()
-        && copy.stops.values().all(|it| it.starts_with(OVERTAKEN))
+        && copy
+            .stops
+            .values()
+            .all(|reason| reason.starts_with(OVERTAKEN))
     {
         tracing::info!(topic = %ours.name(), "Kafka Streams has purged records before they were copied: copying the topic again");
         return node
@@ -169,7 +171,7 @@ async fn create(
             node.metadata
                 .change_import(ChangeImport::Add(topics))
                 .await
-                .unwrap_or_else(|it| vec![format!("cannot create some topics: {it}")]),
+                .unwrap_or_else(|error| vec![format!("cannot create some topics: {error}")]),
         );
     }
 }

@@ -36,7 +36,7 @@ pub(super) async fn add(
 ) {
     let began = clock.instant();
     let until = clock.after(TIME_LIMIT);
-    let names = Vec::from_iter(report.topics.iter().map(|it| it.topic.clone()));
+    let names = Vec::from_iter(report.topics.iter().map(|row| row.topic.clone()));
     let reads = Vec::from_iter(
         names
             .iter()
@@ -45,38 +45,38 @@ pub(super) async fn add(
     let samples: Vec<_> = stream::iter(reads).buffered(PARALLEL).collect().await;
     let seconds = clock.since(began).as_secs_f64();
     let mut read_bytes = 0;
-    for (it, sample) in report.topics.iter_mut().zip(samples) {
+    for (row, sample) in report.topics.iter_mut().zip(samples) {
         match sample {
             Ok(Ok((bytes, offsets))) => {
                 read_bytes += bytes;
-                it.bytes = it
+                row.bytes = row
                     .remaining
                     .map(|all| (all as f64 * bytes as f64 / offsets.max(1) as f64) as u64);
             }
-            Ok(Err(why)) => report.notes.push(format!("topic {}: {why}", it.topic)),
-            Err(why) => report.problems.push(format!("topic {}: {why}", it.topic)),
+            Ok(Err(why)) => report.notes.push(format!("topic {}: {why}", row.topic)),
+            Err(why) => report.problems.push(format!("topic {}: {why}", row.topic)),
         }
     }
     let new = report
         .topics
         .iter()
-        .filter(|it| bounds[0].contains_key(&it.topic));
-    report.bytes = new.map(|it| it.bytes).sum();
+        .filter(|row| bounds[0].contains_key(&row.topic));
+    report.bytes = new.map(|row| row.bytes).sum();
     let speed = (read_bytes as f64 / seconds).min(if rate == 0 { f64::MAX } else { rate as f64 });
     report.seconds_left = report
         .bytes
-        .map(|it| (it as f64 / speed.max(1.0)).ceil() as u64);
+        .map(|bytes| (bytes as f64 / speed.max(1.0)).ceil() as u64);
     let late = report
         .topics
         .iter()
-        .filter_map(|it| tombstone_note(it, report.seconds_left?));
+        .filter_map(|row| tombstone_note(row, report.seconds_left?));
     report.notes.extend(Vec::from_iter(late));
 }
 
-fn tombstone_note(it: &TopicReport, seconds: u64) -> Option<String> {
-    let limit_ms: u64 = it.settings.get("delete.retention.ms")?.parse().ok()?;
-    (it.settings.get("cleanup.policy")?.contains("compact") && seconds.saturating_mul(1000) > limit_ms.max(1000)).then(|| {
-        format!("topic {} may stop, because the import takes longer than its delete.retention.ms: raise that at the source, or import the topic first", it.topic)
+fn tombstone_note(row: &TopicReport, seconds: u64) -> Option<String> {
+    let limit_ms: u64 = row.settings.get("delete.retention.ms")?.parse().ok()?;
+    (row.settings.get("cleanup.policy")?.contains("compact") && seconds.saturating_mul(1000) > limit_ms.max(1000)).then(|| {
+        format!("topic {} may stop, because the import takes longer than its delete.retention.ms: raise that at the source, or import the topic first", row.topic)
     })
 }
 
@@ -89,23 +89,23 @@ async fn read_topic(
     clock: &Clock,
     until: Instant,
 ) -> Result<Result<Sample>> {
-    let [starts, ends] = bounds.map(|it| it.get(name).into_iter().flatten());
+    let [starts, ends] = bounds.map(|offsets| offsets.get(name).into_iter().flatten());
     let ranges = starts
         .zip(ends)
         .map(|(start, end)| Some(*start.as_ref().ok()?..*end.as_ref().ok()?));
     let known = (0..)
         .zip(ranges)
-        .filter_map(|(index, it): (i32, Option<Range<Offset>>)| Some((index, it?)));
+        .filter_map(|(index, range): (i32, Option<Range<Offset>>)| Some((index, range?)));
     let Some((index, offsets)) = known
-        .filter(|it| !it.1.is_empty())
-        .max_by_key(|it| it.1.end - it.1.start)
+        .filter(|entry| !entry.1.is_empty())
+        .max_by_key(|entry| entry.1.end - entry.1.start)
     else {
         return Ok(Ok((0, 0)));
     };
     let route = survey
         .topics
         .get(name)
-        .and_then(|it| it.0.leaders.get(index as usize));
+        .and_then(|topic| topic.0.leaders.get(index as usize));
     let alone = PartitionReader {
         client: &source.router,
         place: (name, index, *route.ok_or("it has no leader at the source")?),
@@ -130,7 +130,7 @@ async fn read_topic(
                         explain(error, "READ")
                     )));
                 }
-                data => data.map_err(|it| explain(it, "READ"))?,
+                data => data.map_err(|error| explain(error, "READ"))?,
             };
             if data.preferred_read_replica.0 >= 0 {
                 return Err(SENT_TO_FOLLOWER.to_owned());
@@ -145,12 +145,15 @@ async fn read_topic(
         );
         let all = all.map_err(|(Fault::Wait(why) | Fault::Stop(why))| why)?;
         if let Some((first, last)) = all.first().zip(all.last()) {
-            sample.0 += all.iter().map(|it| it.size_in_bytes() as u64).sum::<u64>();
+            sample.0 += all
+                .iter()
+                .map(|batch| batch.size_in_bytes() as u64)
+                .sum::<u64>();
             sample.1 += last
                 .header()
                 .next_offset()
                 .abs_diff(first.header().base_offset.min(offset));
         }
     }
-    Ok(Some(sample).filter(|it| it.0 > 0).ok_or_else(|| format!("the source returns none of its records within {MAX_WAIT_MS} ms: check its tiered storage")))
+    Ok(Some(sample).filter(|sample| sample.0 > 0).ok_or_else(|| format!("the source returns none of its records within {MAX_WAIT_MS} ms: check its tiered storage")))
 }

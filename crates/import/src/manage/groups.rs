@@ -40,27 +40,30 @@ pub(super) async fn commit(
     }
     let image = node.metadata.image();
     let mut problems = Vec::new();
-    for (name, offsets) in groups.iter_mut().flat_map(|it| &mut it.1) {
+    for (name, offsets) in groups.iter_mut().flat_map(|group| &mut group.1) {
         let topic = image.topics().by_name(name);
-        offsets.retain_mut(|it| {
+        offsets.retain_mut(|committed| {
             // The offsets of a stopped partition may name other records.
             let topic = topic.filter(|topic| {
                 topic
                     .import()
-                    .is_some_and(|copy| !copy.stops.contains_key(&it.partition))
+                    .is_some_and(|copy| !copy.stops.contains_key(&committed.partition))
             });
             let ours = topic
-                .and_then(|topic| partitions.get(&(topic.id(), it.partition)))
-                .filter(|it| it.verified_in.is_some());
-            it.offset = it.offset.min(ours.map_or(0, |it| it.offsets.end));
+                .and_then(|topic| partitions.get(&(topic.id(), committed.partition)))
+                .filter(|progress| progress.verified_in.is_some());
+            committed.offset = committed
+                .offset
+                .min(ours.map_or(0, |progress| progress.offsets.end));
             ours.is_some()
         });
     }
     let mut by_coordinator = BTreeMap::<_, Vec<_>>::new();
     for group in groups {
         let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
-        match topic.and_then(|it| {
-            it.partition(partition_for_key(&group.0, it.partitions().len() as i32))?
+        match topic.and_then(|topic| {
+            topic
+                .partition(partition_for_key(&group.0, topic.partitions().len() as i32))?
                 .leader
         }) {
             Some(id) => by_coordinator.entry(id).or_default().push(group.clone()),

@@ -55,7 +55,7 @@ impl Manager {
                 trouble = report
                     .problems
                     .pop()
-                    .or(report.partitions.pop().map(|it| it.reason));
+                    .or(report.partitions.pop().map(|partition| partition.reason));
             }
             incomplete_since_ms.store(since_ms, Ordering::Relaxed);
             let now_ms = clock.monotonic_ms();
@@ -112,10 +112,10 @@ async fn execute(node: &Node, memory: &mut Memory, command: Command) -> Result<R
                 };
                 Box::pin(memory.trimmed.check(&starts, &mut report)).await;
             }
-            report.seconds_left = report.remaining.and_then(|it| {
+            report.seconds_left = report.remaining.and_then(|remaining| {
                 memory
                     .tracker
-                    .seconds_left(it, node.host.clock.monotonic_ms())
+                    .seconds_left(remaining, node.host.clock.monotonic_ms())
             });
             Ok(report)
         }

@@ -24,7 +24,7 @@ impl Tracker {
     pub(super) async fn collect(&mut self, node: &Node) -> Partitions {
         let image = node.metadata.image();
         let ids = image.cluster().alive_ids();
-        let limit = image.import().map_or(0, |it| it.bytes_per_second);
+        let limit = image.import().map_or(0, |import| import.bytes_per_second);
         self.rates = ids
             .iter()
             .map(|id| (*id, self.rates.get(id).copied().unwrap_or((0, true))))
@@ -35,16 +35,17 @@ impl Tracker {
         );
         let mut all = Partitions::new();
         for (id, progress) in ids.into_iter().zip(join_all(calls).await) {
-            if let Ok(it) = progress {
-                self.rates.insert(id, (it.bytes_per_second, it.is_limited));
-                all.extend(it.partitions);
+            if let Ok(reported) = progress {
+                self.rates
+                    .insert(id, (reported.bytes_per_second, reported.is_limited));
+                all.extend(reported.partitions);
             }
         }
         all
     }
 
     pub(super) fn bytes_per_second(&self) -> u64 {
-        self.rates.values().map(|it| it.0).sum()
+        self.rates.values().map(|rate| rate.0).sum()
     }
 
     /// The estimate uses the net rate, so it allows for the source's producers.
@@ -53,11 +54,11 @@ impl Tracker {
         while self
             .samples
             .get(1)
-            .is_some_and(|it| now_ms - it.0 > WINDOW_MS)
+            .is_some_and(|sample| now_ms - sample.0 > WINDOW_MS)
         {
             self.samples.pop_front();
         }
-        let &(at_ms, peak) = self.samples.iter().max_by_key(|it| it.1)?;
+        let &(at_ms, peak) = self.samples.iter().max_by_key(|sample| sample.1)?;
         let seconds =
             remaining as f64 / (peak - remaining).max(1) as f64 * (now_ms - at_ms) as f64 / 1000.0;
         (remaining == 0 || peak > remaining).then_some(seconds.ceil() as u64)
@@ -69,7 +70,7 @@ impl Tracker {
         let modest = |&(rate, is_limited): &(u64, bool)| {
             (!is_limited).then(|| (rate.saturating_mul(2)).clamp(even.div_ceil(8), even))
         };
-        let limited = self.rates.values().filter(|it| it.1).count() as u64;
+        let limited = self.rates.values().filter(|rate| rate.1).count() as u64;
         match self.rates.get(&id).and_then(modest) {
             _ if limited == 0 => even,
             Some(share) => share,
@@ -86,12 +87,15 @@ mod tests {
     #[test]
     fn a_busy_broker_gets_what_the_others_leave() {
         let rates = [(1, (800, true)), (2, (0, false)), (3, (150, false))]
-            .map(|(id, it)| (BrokerId(id), it));
+            .map(|(id, rate)| (BrokerId(id), rate));
         let tracker = Tracker {
             rates: rates.into(),
             ..Tracker::default()
         };
-        assert_eq!(rates.map(|it| tracker.share(it.0, 2400)), [2000, 100, 300]);
-        assert_eq!(rates.map(|it| tracker.share(it.0, 0)), [0; 3]);
+        assert_eq!(
+            rates.map(|entry| tracker.share(entry.0, 2400)),
+            [2000, 100, 300]
+        );
+        assert_eq!(rates.map(|entry| tracker.share(entry.0, 0)), [0; 3]);
     }
 }

@@ -24,7 +24,7 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         return Err("no matching topic is being imported".to_owned());
     }
     let topics = ids(&image, &round.report, request.is_forced);
-    let names = Vec::from_iter(round.report.topics.iter().map(|it| it.topic.clone()));
+    let names = Vec::from_iter(round.report.topics.iter().map(|row| row.topic.clone()));
     let denials = acls::write_denials(&image, &names);
     round.report.notes.extend(denials);
     if request.is_forced {
@@ -74,8 +74,8 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         round.report.problems = moved(memory, &round, why).await;
     }
     let rows = round.report.topics.iter_mut();
-    for it in rows.filter(|it| request.is_forced || it.state != State::Cancelled) {
-        it.state = State::Promoted;
+    for row in rows.filter(|row| request.is_forced || row.state != State::Cancelled) {
+        row.state = State::Promoted;
     }
     Ok(Report {
         is_applied: true,
@@ -108,7 +108,7 @@ pub(super) async fn cancel(
     );
     memory.tracker.collect(node).await;
     round.compare(node, &scope);
-    round.report.source = image.import().map(|it| it.servers.clone());
+    round.report.source = image.import().map(|import| import.servers.clone());
     Ok(Report {
         is_applied: true,
         ..round.report
@@ -119,9 +119,9 @@ fn ids(image: &Image, report: &Report, with_cancelled: bool) -> Vec<TopicId> {
     let chosen = report
         .topics
         .iter()
-        .filter(|it| with_cancelled || it.state != State::Cancelled);
+        .filter(|row| with_cancelled || row.state != State::Cancelled);
     chosen
-        .filter_map(|it| Some(image.topics().by_name(&it.topic)?.id()))
+        .filter_map(|row| Some(image.topics().by_name(&row.topic)?.id()))
         .collect()
 }
 
@@ -135,9 +135,9 @@ async fn end(node: &Node, topics: &[TopicId], promotes: bool, is_last: bool) -> 
             at_ms: node.has_import_level().then(|| node.host.clock.now_ms()),
         })
         .await;
-    changed
-        .map(drop)
-        .map_err(|it| format!("{it}; 'strandline import status' shows whether the change was made"))
+    changed.map(drop).map_err(|error| {
+        format!("{error}; 'strandline import status' shows whether the change was made")
+    })
 }
 
 async fn add_trimmed(node: &Node, memory: &Memory, round: &mut Round) {
@@ -185,26 +185,29 @@ fn add_obstacles(image: &Image, round: &mut Round, topics: &[TopicId], allows_co
         problems,
         ..
     } = &mut round.report;
-    for it in rows.iter().filter(|it| it.state != State::Cancelled) {
-        let id = image.topics().by_name(&it.topic).map(|it| it.id());
-        let ours = (0..it.partitions as i32)
+    for row in rows.iter().filter(|row| row.state != State::Cancelled) {
+        let id = image.topics().by_name(&row.topic).map(|topic| topic.id());
+        let ours = (0..row.partitions as i32)
             .map(|index| Some(round.partitions.get(&(id?, index))?.offsets.end));
-        if it.state != State::Following || ours.sum::<Option<i64>>() != it.source_end {
+        if row.state != State::Following || ours.sum::<Option<i64>>() != row.source_end {
             problems.push(format!(
                 "topic {} has not reached the source's end",
-                it.topic
+                row.topic
             ));
         }
     }
-    problems.extend(open.iter().map(|it| {
+    problems.extend(open.iter().map(|transaction| {
         format!(
             "partition {}-{}: a transaction is open since offset {}, by producer {}",
-            it.topic, it.partition, it.first_offset, it.producer_id
+            transaction.topic,
+            transaction.partition,
+            transaction.first_offset,
+            transaction.producer_id
         )
     }));
     let active = round.active_groups.iter().filter(|_| !allows_consumers);
-    problems.extend(active.map(|it| {
-        format!("group {it} has members at the source: stop them, or use --allow-consumers")
+    problems.extend(active.map(|group| {
+        format!("group {group} has members at the source: stop them, or use --allow-consumers")
     }));
 }
 
@@ -216,7 +219,7 @@ fn open_transactions(image: &Image, round: &Round, topics: &[TopicId]) -> Vec<Ab
                 .partitions
                 .get(&(topic.id(), partition))
                 .into_iter()
-                .flat_map(|it| &it.open);
+                .flat_map(|progress| &progress.open);
             all.extend(open.map(|&(producer_id, first_offset)| Aborted {
                 topic: topic.name().to_string(),
                 partition,

@@ -23,9 +23,11 @@ pub(super) fn is_purged(name: &str, settings: &Settings) -> bool {
     let is_of_join = name.ends_with("-topic")
         && ["-subscription-registration-", "-subscription-response-"]
             .iter()
-            .any(|it| name.to_ascii_lowercase().contains(it));
+            .any(|part| name.to_ascii_lowercase().contains(part));
     (name.ends_with("-repartition") || is_of_join)
-        && settings.get("retention.ms").is_some_and(|it| it == "-1")
+        && settings
+            .get("retention.ms")
+            .is_some_and(|retention| retention == "-1")
 }
 
 /// Raises the starts of the copies. The groups must have these offsets here. Returns `true` if a start has moved.
@@ -39,8 +41,8 @@ pub(super) async fn follow(
     let purged = survey
         .topics
         .iter()
-        .filter(|(name, it)| is_purged(name, &it.1));
-    let names = Vec::from_iter(purged.map(|it| it.0.clone()));
+        .filter(|(name, topic)| is_purged(name, &topic.1));
+    let names = Vec::from_iter(purged.map(|topic| topic.0.clone()));
     let image = node.metadata.image();
     let mut has_moved = false;
     for (name, starts) in survey.offsets(source, &names, EARLIEST).await {
@@ -66,8 +68,11 @@ pub(super) async fn follow(
 
 /// Returns where the application would continue here. Its id begins the names of its topics.
 fn first_unread(groups: &[GroupOffsets], topic: &str, index: i32) -> Offset {
-    let owners = groups.iter().filter(|it| topic.starts_with(&it.0));
-    let offsets = owners.filter_map(|it| it.1.get(topic)).flatten();
-    let offsets = offsets.filter(|it| it.partition == index);
-    offsets.map(|it| it.offset).min().unwrap_or(Offset::MAX)
+    let owners = groups.iter().filter(|group| topic.starts_with(&group.0));
+    let offsets = owners.filter_map(|group| group.1.get(topic)).flatten();
+    let offsets = offsets.filter(|committed| committed.partition == index);
+    offsets
+        .map(|committed| committed.offset)
+        .min()
+        .unwrap_or(Offset::MAX)
 }

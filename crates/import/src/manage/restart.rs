@@ -32,9 +32,9 @@ pub(super) async fn run(
     let found = image
         .topics()
         .by_name(name)
-        .and_then(|it| Some((it.id(), it.import()?)));
+        .and_then(|topic| Some((topic.id(), topic.import()?)));
     let (id, copy) = found
-        .filter(|it| !it.1.is_cancelled)
+        .filter(|found| !found.1.is_cancelled)
         .ok_or("the topic is not being imported")?;
     let (Some(source), Some((theirs, _))) = (&memory.source, round.survey.topics.get(name)) else {
         return Err(format!(
@@ -76,7 +76,7 @@ pub(super) async fn run(
     node.metadata
         .change_import(ChangeImport::Skip(id, gaps))
         .await
-        .map_err(|it| it.to_string())?;
+        .map_err(|error| error.to_string())?;
     let report = Round::run(node, memory, &scope, false).await.report;
     Ok(Report {
         is_applied: true,

@@ -92,7 +92,7 @@ impl Round {
         scope: &Selection,
         is_final: bool,
     ) -> Result<Vec<GroupOffsets>> {
-        let source = match memory.source.take().filter(|it| it.serves(import)) {
+        let source = match memory.source.take().filter(|source| source.serves(import)) {
             Some(known) => known,
             None => Arc::new(Source::new(import, node).await?),
         };
@@ -109,7 +109,7 @@ impl Round {
             .survey
             .offsets(source, &self.survey.names(), LATEST)
             .await;
-        if self.ends.values().flatten().any(|it| it.is_err()) {
+        if self.ends.values().flatten().any(|end| end.is_err()) {
             source.router.refresh();
         }
         Ok(offsets)
@@ -132,7 +132,12 @@ impl Round {
                 "cannot list all groups (--no-groups leaves them out): {why}"
             ));
         }
-        if self.survey.coordinators.iter().any(|it| it.broker < 0) {
+        if self
+            .survey
+            .coordinators
+            .iter()
+            .any(|coordinator| coordinator.broker < 0)
+        {
             problems.push("some groups have no coordinator at the source".to_owned());
         }
         let topics = BTreeSet::from_iter(self.survey.names());
@@ -141,10 +146,10 @@ impl Round {
         self.report.notes.extend(self.share_note.clone());
         for group in found.copied {
             match group {
-                Ok(it) => {
+                Ok(group) => {
                     self.active_groups
-                        .extend(it.has_members.then(|| it.offsets.0.clone()));
-                    all.push(it.offsets);
+                        .extend(group.has_members.then(|| group.offsets.0.clone()));
+                    all.push(group.offsets);
                 }
                 Err(why) => problems.push(why),
             }
@@ -161,8 +166,8 @@ impl Round {
         for (topic, copy) in image
             .topics()
             .iter()
-            .filter_map(|it| Some((it, it.import()?)))
-            .filter(|it| scope.has(it.0.name()))
+            .filter_map(|topic| Some((topic, topic.import()?)))
+            .filter(|entry| scope.has(entry.0.name()))
         {
             let name = topic.name().to_string();
             let count = topic.partitions().len();
@@ -173,10 +178,8 @@ impl Round {
             };
             for partition in (0..count as i32).filter(|_| !copy.is_cancelled) {
                 let (own, left, reason) = self.compare_partition(topic, copy, partition);
-                (state, remaining) = (
-                    state.max(own),
-                    remaining.zip(left).map(|(a, b)| a.saturating_add(b)),
-                );
+                state = state.max(own);
+                remaining = remaining.zip(left).map(|(a, b)| a.saturating_add(b));
                 troubles.extend(reason.map(|reason| BlockedPartition {
                     topic: name.clone(),
                     partition,
@@ -197,16 +200,19 @@ impl Round {
         }
         notes.extend(self.share_note.clone());
         self.report.remaining = total(&topics);
-        (
-            self.report.topics,
-            self.report.partitions,
-            self.report.notes,
-        ) = (topics, troubles, notes);
+        self.report.topics = topics;
+        self.report.partitions = troubles;
+        self.report.notes = notes;
     }
 
     fn setting_notes(&self, image: &Image, topic: &TopicImage, copy: &TopicImport) -> Vec<String> {
         let name = topic.name().as_str();
-        let own = |key: &str| image.configs().topic(name).and_then(|it| it.get(key));
+        let own = |key: &str| {
+            image
+                .configs()
+                .topic(name)
+                .and_then(|settings| settings.get(key))
+        };
         let different = copy
             .settings
             .iter()
@@ -224,10 +230,10 @@ impl Round {
             notes.push(format!("topic {name}: {count} of its partitions have not passed the check for missed tombstones, and may have keys that the source has deleted"));
         }
         let mut ours = (0..topic.partitions().len() as i32)
-            .filter_map(|it| self.partitions.get(&(topic.id(), it)));
-        if own("cleanup.policy").is_some_and(|it| it.contains("compact"))
+            .filter_map(|index| self.partitions.get(&(topic.id(), index)));
+        if own("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
             && own(TIERED_COMPACTION).is_none()
-            && ours.any(|it| it.is_cold)
+            && ours.any(|progress| progress.is_cold)
         {
             notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: set remote.storage.enable=true on it to compact them there"));
         }
@@ -243,7 +249,10 @@ impl Round {
         let name = topic.name().as_str();
         let start = copy.start(index);
         let ours = self.partitions.get(&(topic.id(), index));
-        let end = self.ends.get(name).and_then(|it| it.get(index as usize));
+        let end = self
+            .ends
+            .get(name)
+            .and_then(|ends| ends.get(index as usize));
         let left = ours.zip(end).and_then(|(ours, end)| {
             Some(
                 end.as_ref()
@@ -262,8 +271,8 @@ impl Round {
                 Some("it has no leader here that responds".to_owned()),
             );
         };
-        let unknown = end.map_or(Some("its end at the source is unknown".to_owned()), |it| {
-            it.clone().err()
+        let unknown = end.map_or(Some("its end at the source is unknown".to_owned()), |end| {
+            end.clone().err()
         });
         if let Some(reason) = ours.waiting.clone().or(unknown) {
             return (State::Waiting, left, Some(reason));
@@ -272,11 +281,11 @@ impl Round {
             .survey
             .topics
             .get(name)
-            .map(|it| &it.0)
-            .filter(|it| copy.source_id.is_zero() || it.id == copy.source_id);
+            .map(|entry| &entry.0)
+            .filter(|topic| copy.source_id.is_zero() || topic.id == copy.source_id);
         let is_verified = theirs
-            .and_then(|it| it.leaders.get(index as usize))
-            .is_some_and(|it| Some(it.epoch) == ours.verified_in);
+            .and_then(|topic| topic.leaders.get(index as usize))
+            .is_some_and(|leader| Some(leader.epoch) == ours.verified_in);
         let is_whole = is_verified && left == Some(0) && ours.offsets.start >= start;
         (
             if is_whole {
@@ -293,6 +302,8 @@ impl Round {
 pub(super) fn total(topics: &[TopicReport]) -> Option<i64> {
     topics
         .iter()
-        .filter(|it| it.state != State::Cancelled)
-        .try_fold(0_i64, |sum, it| Some(sum.saturating_add(it.remaining?)))
+        .filter(|topic| topic.state != State::Cancelled)
+        .try_fold(0_i64, |sum, topic| {
+            Some(sum.saturating_add(topic.remaining?))
+        })
 }

@@ -38,7 +38,7 @@ fn whole(pattern: &str) -> Result<Regex, String> {
     // Alone first, because a stray parenthesis could pair with ours.
     let built =
         Regex::new(pattern).and_then(|_| RegexBuilder::new(&format!("^(?:{pattern})$")).build());
-    built.map_err(|it| {
-        format!("a pattern must be a regular expression, such as 'orders.*|payments': {it}")
+    built.map_err(|error| {
+        format!("a pattern must be a regular expression, such as 'orders.*|payments': {error}")
     })
 }

@@ -39,20 +39,29 @@ pub(super) const KEYS: [&str; 16] = [
 
 /// Fails if the source hides a setting without which records could expire.
 pub(super) fn to_copy(described: &[DescribeConfigsResourceResult]) -> Result<Settings, String> {
-    let is_compacted = described.iter().any(|it| {
-        &*it.name == POLICY && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+    let is_compacted = described.iter().any(|setting| {
+        &*setting.name == POLICY
+            && setting
+                .value
+                .as_ref()
+                .is_some_and(|policy| policy.contains("compact"))
     });
     // Segments decide when compaction runs. Otherwise they belong to our tiering.
-    let wanted = described.iter().filter(|it| {
-        KEYS.contains(&&*it.name)
-            && (is_compacted || it.config_source == OWN || !it.name.starts_with("segment."))
+    let wanted = described.iter().filter(|setting| {
+        KEYS.contains(&&*setting.name)
+            && (is_compacted
+                || setting.config_source == OWN
+                || !setting.name.starts_with("segment."))
     });
-    let mut all = Settings::from_iter(
-        wanted.filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string()))),
-    );
+    let mut all = Settings::from_iter(wanted.filter_map(|setting| {
+        Some((
+            setting.name.to_string(),
+            setting.value.as_ref()?.to_string(),
+        ))
+    }));
     if let Some(old) = all.remove(OLD_DIFFERENCE) {
         for name in DIFFERENCES {
-            if all.get(name).is_none_or(|it| limit(it) == i64::MAX) {
+            if all.get(name).is_none_or(|value| limit(value) == i64::MAX) {
                 all.insert(name.to_owned(), old.clone());
             }
         }
@@ -60,7 +69,7 @@ pub(super) fn to_copy(described: &[DescribeConfigsResourceResult]) -> Result<Set
     all.retain(|name, value| translate(name, value));
     match [POLICY, "retention.ms", "retention.bytes"]
         .iter()
-        .find(|it| !all.contains_key(**it))
+        .find(|name| !all.contains_key(**name))
     {
         Some(name) => Err(format!("the source does not report {name}")),
         None => Ok(all),
@@ -105,7 +114,10 @@ pub(super) fn to_follow(before: &Settings, now: &Settings, own: &Settings) -> Se
         .filter(|(name, value)| before.get(*name) != Some(value) && !expires(name, value));
     let mut all = Settings::from_iter(changed.map(|(name, value)| (name.clone(), value.clone())));
     // Further compaction would remove records that the source keeps.
-    let compacts = |side: &Settings| side.get(POLICY).is_some_and(|it| it.contains("compact"));
+    let compacts = |side: &Settings| {
+        side.get(POLICY)
+            .is_some_and(|policy| policy.contains("compact"))
+    };
     if compacts(before) && compacts(own) && !compacts(now) && !all.contains_key(POLICY) {
         let keeping = [
             (POLICY, "delete"),
@@ -140,7 +152,7 @@ fn limit(value: &str) -> i64 {
         .trim()
         .parse()
         .ok()
-        .filter(|it| *it >= 0)
+        .filter(|limit| *limit >= 0)
         .unwrap_or(i64::MAX)
 }
 
@@ -182,7 +194,7 @@ mod tests {
     fn no_change_at_the_source_expires_copied_records() {
         let follows = |name: &str, values: [&str; 3]| {
             let [before, now, own] =
-                values.map(|it| Settings::from([(name.to_owned(), it.to_owned())]));
+                values.map(|value| Settings::from([(name.to_owned(), value.to_owned())]));
             !to_follow(&before, &now, &own).is_empty()
         };
         assert!(

@@ -50,17 +50,18 @@ impl Plan {
             return Ok(planned);
         }
         // Later ones follow in the rounds.
-        let are_first = self.import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
+        let are_first =
+            self.import.copies_acls && !image.import().is_some_and(|import| import.copies_acls);
         let resumed = image
             .topics()
             .iter()
-            .filter(|it| it.import().is_some() && self.scope.has(it.name()))
-            .map(|it| it.id())
+            .filter(|topic| topic.import().is_some() && self.scope.has(topic.name()))
+            .map(|topic| topic.id())
             .collect();
         node.metadata
             .change_import(ChangeImport::Start(Box::new(self.import), resumed))
             .await
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         if are_first {
             manage::acls::begin(node, &self.acls, image.copied_acls().is_some()).await?;
         }
@@ -70,7 +71,7 @@ impl Plan {
             "started an import"
         );
         let mut report = Round::run(node, memory, &self.scope, false).await.report;
-        report.notes.retain(|it| !planned.notes.contains(it));
+        report.notes.retain(|note| !planned.notes.contains(note));
         // The import is running, and retries these.
         report
             .notes
@@ -86,14 +87,13 @@ impl Plan {
         let earlier = std::mem::take(&mut self.import.cluster_id);
         let source = Source::new(&self.import, node).await?;
         // The list of all topics omits those that the login may not describe.
-        let literal = request
-            .topics
-            .split('|')
-            .filter(|it| TopicName::new(it).is_ok() && !it.contains('.') && self.scope.has(it));
+        let literal = request.topics.split('|').filter(|name| {
+            TopicName::new(name).is_ok() && !name.contains('.') && self.scope.has(name)
+        });
         let named = Vec::from_iter(
             literal
                 .map(str::to_owned)
-                .filter(|it| !self.import.ended.contains(it)),
+                .filter(|name| !self.import.ended.contains(name)),
         );
         let metadata = source.metadata(Some(&named), false).await?;
         self.import.cluster_id = metadata
@@ -106,12 +106,15 @@ impl Plan {
             image
                 .cluster()
                 .brokers()
-                .flat_map(|it| &it.listeners)
-                .any(|it| it.host == host && i32::from(it.port) == port)
+                .flat_map(|broker| &broker.listeners)
+                .any(|listener| listener.host == host && i32::from(listener.port) == port)
         };
         // A new cluster may have taken over the source's id.
         if self.import.cluster_id == image.cluster_id()
-            && metadata.brokers.iter().any(|it| is_ours(&it.host, it.port))
+            && metadata
+                .brokers
+                .iter()
+                .any(|broker| is_ours(&broker.host, broker.port))
         {
             return Err("the source is this cluster".to_owned());
         }
@@ -126,7 +129,7 @@ impl Plan {
         round.report.problems.extend(
             topics::of(metadata)
                 .into_iter()
-                .filter_map(|(name, it)| Some(format!("topic {name}: {}", it.err()?))),
+                .filter_map(|(name, topic)| Some(format!("topic {name}: {}", topic.err()?))),
         );
         if round.survey.topics.is_empty() && round.report.problems.is_empty() {
             return Err("no topic matches: the pattern is a regular expression for whole names, and the source's login needs DESCRIBE on the topics".to_owned());
@@ -167,12 +170,12 @@ impl Plan {
                 .get(name)
                 .into_iter()
                 .flatten()
-                .find_map(|it| it.as_ref().err());
+                .find_map(|end| end.as_ref().err());
             report
                 .problems
                 .extend(failure.map(|why| format!("topic {name}: {why}")));
             let highest = starts.get(name).into_iter().flatten().flatten().max();
-            let is_too_high = highest.is_some_and(|it| *it > MAX_OFFSET);
+            let is_too_high = highest.is_some_and(|offset| *offset > MAX_OFFSET);
             report.problems.extend(is_too_high.then(|| {
                 format!("topic {name}: a partition starts above the limit of {MAX_OFFSET}")
             }));
@@ -211,10 +214,10 @@ impl Plan {
         let are_tiered =
             config.dynamic().has_new_defaults && config.strandline.remote_storage_enable;
         if !are_tiered
-            && report.topics.iter().any(|it| {
-                it.settings
+            && report.topics.iter().any(|row| {
+                row.settings
                     .get("cleanup.policy")
-                    .is_some_and(|it| it.contains("compact"))
+                    .is_some_and(|policy| policy.contains("compact"))
             })
         {
             report
@@ -238,14 +241,12 @@ fn merged(node: &Node, request: &Start) -> Result<(ImportRecord, Selection)> {
             copies_groups: true,
             ..ImportRecord::default()
         },
-        |it| (**it).clone(),
+        |import| (**import).clone(),
     );
     // Stored credentials never go to another address.
     if request.access.is_some() || import.servers != request.servers {
-        (import.servers, import.access) = (
-            request.servers.clone(),
-            Some(request.access.clone().unwrap_or_default()),
-        );
+        import.servers = request.servers.clone();
+        import.access = Some(request.access.clone().unwrap_or_default());
     }
     let except = import.patterns.entry(request.topics.clone()).or_default();
     if let Some(new) = &request.exclude {
@@ -260,7 +261,7 @@ fn merged(node: &Node, request: &Start) -> Result<(ImportRecord, Selection)> {
             || image
                 .topics()
                 .by_name(name)
-                .is_some_and(|it| it.import().is_none())
+                .is_some_and(|topic| topic.import().is_none())
     });
     import.copies_acls |= request.copies_acls;
     import.copies_groups = request.copies_groups.unwrap_or(import.copies_groups);

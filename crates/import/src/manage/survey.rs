@@ -38,8 +38,8 @@ impl Survey {
         let mut all = topics::of(source.metadata(None, false).await?);
         let coordinators = all
             .remove(CONSUMER_OFFSETS_TOPIC)
-            .and_then(|it| it.ok())
-            .map(|it| it.leaders)
+            .and_then(|topic| topic.ok())
+            .map(|topic| topic.leaders)
             .unwrap_or_default();
         let mut survey = Self {
             coordinators,
@@ -49,8 +49,8 @@ impl Survey {
             image
                 .topics()
                 .by_name(name)
-                .and_then(|it| it.import())
-                .is_some_and(|it| !it.is_cancelled)
+                .and_then(|topic| topic.import())
+                .is_some_and(|import| !import.is_cancelled)
         };
         all.retain(|name, _| {
             scope.has(name)
@@ -70,7 +70,7 @@ impl Survey {
                 let settings = settings::to_copy(&described.remove(&name).ok_or(INCOMPLETE)??)?;
                 if !is_running(&name) {
                     TopicConfig::resolve(&settings, &node.host.config.get(), TopicKind::User)
-                        .map_err(|it| it.to_string())?;
+                        .map_err(|error| error.to_string())?;
                 }
                 Ok((topic, settings))
             });
@@ -87,7 +87,7 @@ impl Survey {
         let image = node.metadata.image();
         self.topics
             .keys()
-            .filter(|it| image.topics().by_name(it).is_none())
+            .filter(|name| image.topics().by_name(name).is_none())
             .cloned()
             .collect()
     }
@@ -104,7 +104,10 @@ impl Survey {
     ) -> Offsets {
         let mut places = Vec::new();
         let mut found = Offsets::new();
-        for (name, (topic, _)) in names.iter().filter_map(|it| self.topics.get_key_value(it)) {
+        for (name, (topic, _)) in names
+            .iter()
+            .filter_map(|name| self.topics.get_key_value(name))
+        {
             places.extend(
                 (0..)
                     .zip(&topic.leaders)
@@ -124,21 +127,21 @@ impl Survey {
 
 /// Returns the sum of a topic's offsets, if all are known.
 pub(super) fn sum(offsets: &Offsets, topic: &str) -> Option<Offset> {
-    offsets
-        .get(topic)?
-        .iter()
-        .try_fold(0_i64, |sum, it| Some(sum.wrapping_add(*it.as_ref().ok()?)))
+    offsets.get(topic)?.iter().try_fold(0_i64, |sum, offset| {
+        Some(sum.wrapping_add(*offset.as_ref().ok()?))
+    })
 }
 
 fn check_name(node: &Node, import: &ImportRecord, name: &str) -> Result<()> {
     let image = node.metadata.image();
-    let name = TopicName::new(name).map_err(|it| it.to_string())?;
-    let foreign = image.topics().by_name(&name).filter(|it| {
-        it.import()
-            .is_none_or(|it| it.cluster_id != import.cluster_id)
+    let name = TopicName::new(name).map_err(|error| error.to_string())?;
+    let foreign = image.topics().by_name(&name).filter(|topic| {
+        topic
+            .import()
+            .is_none_or(|existing| existing.cluster_id != import.cluster_id)
     });
     match foreign
-        .map(|it| it.name())
+        .map(|topic| topic.name())
         .or(image.topics().colliding(&name))
     {
         Some(other) => Err(format!(

@@ -61,13 +61,13 @@ impl Starts<'_> {
         theirs: Vec<Result<Offset>>,
     ) -> Result<Option<String>> {
         let mut theirs = (0..).zip(theirs);
-        if theirs.all(|(index, first)| first.is_ok_and(|it| self.own(topic, index) <= it)) {
+        if theirs.all(|(index, first)| first.is_ok_and(|first| self.own(topic, index) <= first)) {
             return Ok(None);
         }
         // The segments differ, so each side may keep other expired records.
         let name = topic.name().to_string();
         let now_ms = self.node.host.clock.now_ms();
-        let since_ms = retention_ms(copy).map_or(0, |it| (now_ms - it).max(0));
+        let since_ms = retention_ms(copy).map_or(0, |retention| (now_ms - retention).max(0));
         let firsts = self
             .survey
             .offsets(self.source, slice::from_ref(&name), since_ms);
@@ -89,7 +89,7 @@ impl Starts<'_> {
 
     fn own(&self, topic: &TopicImage, index: i32) -> Offset {
         let ours = self.partitions.get(&(topic.id(), index));
-        ours.map_or(0, |it| it.offsets.start)
+        ours.map_or(0, |progress| progress.offsets.start)
     }
 }
 
@@ -100,17 +100,21 @@ impl Watch {
         let clock = &starts.node.host.clock;
         let mut old = std::mem::take(&mut self.known);
         let mut all = Vec::new();
-        for row in report.topics.iter().filter(|it| it.state <= State::Copying) {
+        for row in report
+            .topics
+            .iter()
+            .filter(|row| row.state <= State::Copying)
+        {
             if let Some(topic) = image.topics().by_name(&row.topic)
                 && let Some(copy) = topic.import()
                 && !may_keep_less(&image, &row.topic, copy)
-                && (0..row.partitions as i32).any(|it| starts.own(topic, it) > 0)
+                && (0..row.partitions as i32).any(|index| starts.own(topic, index) > 0)
             {
                 let key = (topic.id(), retention_ms(copy));
                 all.push((old.remove(&key).unwrap_or_default(), key, topic, copy));
             }
         }
-        all.sort_by_key(|it| it.0.0);
+        all.sort_by_key(|entry| entry.0.0);
         let began_ms = clock.monotonic_ms();
         for ((mut due_ms, mut problem), key, topic, copy) in all {
             if due_ms <= began_ms && clock.monotonic_ms() - began_ms < ROUND_MS {
@@ -133,14 +137,19 @@ impl Watch {
 /// Returns the source's limit, if it has one.
 fn retention_ms(copy: &TopicImport) -> Option<i64> {
     let limit = copy.settings.get("retention.ms")?.parse().ok();
-    limit.filter(|it| *it >= 0)
+    limit.filter(|limit| *limit >= 0)
 }
 
 fn may_keep_less(image: &Image, name: &str, copy: &TopicImport) -> bool {
-    let own = |key: &str| image.configs().topic(name).and_then(|it| it.get(key));
+    let own = |key: &str| {
+        image
+            .configs()
+            .topic(name)
+            .and_then(|settings| settings.get(key))
+    };
     let limit = |value: Option<&String>| value?.parse::<u64>().ok();
     let theirs = limit(copy.settings.get("retention.ms")).unwrap_or(u64::MAX);
-    limit(own("retention.ms")).is_some_and(|it| it < theirs)
+    limit(own("retention.ms")).is_some_and(|ours| ours < theirs)
         || limit(own("retention.bytes")).is_some()
-        || own("cleanup.policy").is_some_and(|it| it.contains("compact"))
+        || own("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
 }

@@ -32,17 +32,17 @@ pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<
     }
     check(response.error_code, "DESCRIBE")?;
     let each = response.resources.iter().flat_map(|on| {
-        on.acls.iter().map(|it| {
+        on.acls.iter().map(|acl| {
             let pattern = ResourcePattern {
                 kind: ResourceType::from_id(on.resource_type)?,
                 pattern_type: PatternType::from_id(on.pattern_type)?,
                 name: on.resource_name.to_string(),
             };
             let entry = AclEntry {
-                principal: it.principal.to_string(),
-                host: it.host.to_string(),
-                operation: AclOperation::from_id(it.operation)?,
-                permission: Permission::from_id(it.permission_type)?,
+                principal: acl.principal.to_string(),
+                host: acl.host.to_string(),
+                operation: AclOperation::from_id(acl.operation)?,
+                permission: Permission::from_id(acl.permission_type)?,
             };
             Some(Acl { pattern, entry })
         })
@@ -62,7 +62,7 @@ pub(crate) fn belongs(acl: &Acl, topics: &[String]) -> bool {
     match (kind, pattern_type) {
         (ResourceType::Topic, PatternType::Literal) => name == "*" || topics.contains(name),
         (ResourceType::Topic, PatternType::Prefixed) => {
-            topics.iter().any(|it| it.starts_with(name))
+            topics.iter().any(|topic| topic.starts_with(name))
         }
         (ResourceType::Group | ResourceType::TransactionalId, _) => true,
         (ResourceType::Cluster, _) => acl.entry.operation == AclOperation::IdempotentWrite,

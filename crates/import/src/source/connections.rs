@@ -25,7 +25,7 @@ impl Source {
         let clock = &node.host.clock;
         let access = import.access.clone().ok_or("the rebuild did not restore the source's credentials: run 'strandline import start' with --source-config")?;
         let security = tokio::task::spawn_blocking(move || PortableClient::unpack(&access.0)).await;
-        let security = security.map_err(|it| it.to_string())??;
+        let security = security.map_err(|error| error.to_string())??;
         let servers: Option<_> = import.servers.split(',').map(HostPort::parse).collect();
         let servers = servers.ok_or("the source's address must be HOST:PORT")?;
         let login = security.login(config.strandline.import_logins.as_ref())?;
@@ -37,7 +37,7 @@ impl Source {
             tls: security.tls,
         };
         let settings = Settings {
-            cluster_id: Some(import.cluster_id.clone()).filter(|it| !it.is_empty()),
+            cluster_id: Some(import.cluster_id.clone()).filter(|id| !id.is_empty()),
             oldest,
             on_retry: |_, _| {},
         };
@@ -91,7 +91,7 @@ fn oldest(api: Api) -> Option<i16> {
 
 /// Fails unless the code is 0. The request needs the permission for `operation`.
 pub(crate) fn check(code: i16, operation: &str) -> Result<()> {
-    strandline_client::check("the source", code, None).map_err(|it| explain(it, operation))
+    strandline_client::check("the source", code, None).map_err(|error| explain(error, operation))
 }
 
 /// Explains the failure of a request that needs DESCRIBE.

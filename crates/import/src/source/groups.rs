@@ -39,7 +39,7 @@ pub(crate) async fn read(
     let mut all = SourceGroups::default();
     let each = brokers
         .into_iter()
-        .map(|it| of_broker(&source.router, To::Broker(it), topics, is_final));
+        .map(|broker| of_broker(&source.router, To::Broker(broker), topics, is_final));
     for found in join_all(each).await {
         match found {
             Ok(found) => {
@@ -51,9 +51,10 @@ pub(crate) async fn read(
                 .push(Err(format!("cannot list the groups: {}", describing(why)))),
         }
     }
-    all.copied.retain(|it| {
-        !it.as_ref()
-            .is_ok_and(|it| it.offsets.1.is_empty() && !it.has_members)
+    all.copied.retain(|result| {
+        !result
+            .as_ref()
+            .is_ok_and(|group| group.offsets.1.is_empty() && !group.has_members)
     });
     all
 }
@@ -68,8 +69,8 @@ async fn of_broker(
     check("the groups", listed.error_code, None)?;
     let share = listed
         .groups
-        .extract_if(.., |it| &*it.protocol_type == "share")
-        .map(|it| it.group_id.to_string())
+        .extract_if(.., |group| &*group.protocol_type == "share")
+        .map(|group| group.group_id.to_string())
         .collect();
     let version = router.version::<OffsetFetchRequest>(to).await?;
     let must_be_stable = is_final && version >= 7;
@@ -77,7 +78,7 @@ async fn of_broker(
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
         let each = some
             .iter()
-            .map(|it| of_group(router, to, it, topics, is_final, must_be_stable));
+            .map(|group| of_group(router, to, group, topics, is_final, must_be_stable));
         for (group, result) in some.iter().zip(join_all(each).await) {
             copied.push(match result {
                 Err(error @ Error::Code(..)) => Err(format!(
@@ -102,7 +103,7 @@ async fn of_group(
     must_be_stable: bool,
 ) -> Result<SourceGroup, Error> {
     let name = group.group_id.as_str();
-    let is_wanted = |it: &str| topics.contains(it);
+    let is_wanted = |topic: &str| topics.contains(topic);
     let found = group_offsets::committed(router, to, name, is_wanted, must_be_stable).await?;
     let has_members = match &*group.group_state {
         "Empty" | "Dead" => false,
@@ -110,11 +111,11 @@ async fn of_group(
         _ => is_final && Box::pin(has_readers(router, to, name, topics, !found.is_empty())).await?,
     };
     let found = found.into_iter().map(|(topic, all)| {
-        let each = all.into_iter().filter_map(|(partition, it)| {
+        let each = all.into_iter().filter_map(|(partition, committed)| {
             Some(GroupOffset {
                 partition,
-                offset: it.offset?,
-                metadata: it.metadata,
+                offset: committed.offset?,
+                metadata: committed.metadata,
             })
         });
         (topic, each.collect())
@@ -139,6 +140,6 @@ async fn has_readers(
         Err(error) if !error.is_retriable() => Vec::new(),
         group => group?.members,
     };
-    let mut assigned = members.iter().flat_map(|it| it.assignment.keys());
-    Ok(has_offsets && !members.is_empty() || assigned.any(|it| topics.contains(it)))
+    let mut assigned = members.iter().flat_map(|member| member.assignment.keys());
+    Ok(has_offsets && !members.is_empty() || assigned.any(|topic| topics.contains(topic)))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use strandline_client::partitions::{Place, Route, list_offsets};
+use strandline_client::partitions::{PartitionRoute, Route, list_offsets};
 use strandline_client::{Client, To, string};
 use strandline_types::{AclOperation, Offset, Operations, TopicId};
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -33,11 +33,11 @@ pub(crate) fn of(metadata: MetadataResponse) -> SourceTopics {
             };
             topic.partitions.len()
         ];
-        for it in &topic.partitions {
-            if let Some(route) = leaders.get_mut(it.partition_index as usize) {
+        for partition in &topic.partitions {
+            if let Some(route) = leaders.get_mut(partition.partition_index as usize) {
                 *route = Route {
-                    broker: it.leader_id.0,
-                    epoch: it.leader_epoch,
+                    broker: partition.leader_id.0,
+                    epoch: partition.leader_epoch,
                 };
             }
         }
@@ -60,7 +60,7 @@ pub(crate) fn of(metadata: MetadataResponse) -> SourceTopics {
 /// The offset of a time after all records is -1.
 pub(crate) async fn offsets(
     source: &Source,
-    places: &[Place<'_>],
+    places: &[PartitionRoute<'_>],
     timestamp: i64,
 ) -> Vec<Result<Offset>> {
     let mut found = vec![None; places.len()];
@@ -83,20 +83,20 @@ pub(crate) async fn settings(
 ) -> Result<HashMap<String, Result<Vec<DescribeConfigsResourceResult>>>> {
     let resource = DescribeConfigsResource::default()
         .with_resource_type(2)
-        .with_configuration_keys(Some(keys.iter().map(|it| string(it)).collect()));
+        .with_configuration_keys(Some(keys.iter().map(|key| string(key)).collect()));
     let mut found = HashMap::new();
     for names in topics.chunks(TOPICS_PER_REQUEST) {
         let request = DescribeConfigsRequest::default().with_resources(
             names
                 .iter()
-                .map(|it| resource.clone().with_resource_name(string(it)))
+                .map(|name| resource.clone().with_resource_name(string(name)))
                 .collect(),
         );
         let response = source.router.send(To::Any, &request).await;
-        for it in response.map_err(describing)?.results {
+        for result in response.map_err(describing)?.results {
             found.insert(
-                it.resource_name.to_string(),
-                check(it.error_code, "DESCRIBE_CONFIGS").map(|()| it.configs),
+                result.resource_name.to_string(),
+                check(result.error_code, "DESCRIBE_CONFIGS").map(|()| result.configs),
             );
         }
     }

@@ -28,32 +28,36 @@ pub(super) enum Cell<'a> {
 #[inline]
 pub(super) fn cell<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<(Cell<'a>, bool)> {
     let cell = match (column, value) {
-        (Scalar::Boolean, Datum::Boolean(it)) => Cell::Boolean(*it),
-        (Scalar::Boolean, Datum::Json(it)) => Cell::Boolean(it.parse().ok()?),
+        (Scalar::Boolean, Datum::Boolean(flag)) => Cell::Boolean(*flag),
+        (Scalar::Boolean, Datum::Json(literal)) => Cell::Boolean(literal.parse().ok()?),
         (Scalar::Int, _) => Cell::Whole(i32::try_from(long(value)?).ok()?.into()),
         (Scalar::Long, _) => Cell::Whole(long(value)?.into()),
-        (Scalar::Double, Datum::Double(it)) => Cell::Double(*it),
-        (Scalar::Double, Datum::Long(it)) if it.unsigned_abs() <= MAX_EXACT => {
-            Cell::Double(*it as f64)
+        (Scalar::Double, Datum::Double(double)) => Cell::Double(*double),
+        (Scalar::Double, Datum::Long(whole)) if whole.unsigned_abs() <= MAX_EXACT => {
+            Cell::Double(*whole as f64)
         }
         (Scalar::Double, _) => {
-            return numbers::double(&number(value)?).map(|it| (Cell::Double(it.0), it.1));
+            return numbers::double(&number(value)?)
+                .map(|parsed| (Cell::Double(parsed.0), parsed.1));
         }
         (Scalar::Decimal(precision, scale), _) => {
             let whole = numbers::scaled(&string(value).or_else(|| number(value))?, scale);
-            Cell::Whole(whole.filter(|it| it.unsigned_abs() < 10_u128.pow(precision.into()))?)
+            Cell::Whole(whole.filter(|whole| whole.unsigned_abs() < 10_u128.pow(precision.into()))?)
         }
-        (Scalar::Date, _) => Cell::Whole(date(value).filter(|it| DAYS.contains(it))?.into()),
+        (Scalar::Date, _) => Cell::Whole(date(value).filter(|days| DAYS.contains(days))?.into()),
         (Scalar::Timestamp | Scalar::TimestampNtz, _) => {
             return timestamp(value, column == Scalar::Timestamp);
         }
         (Scalar::String, _) => text(string(value)?),
-        (Scalar::Binary, Datum::Bytes(it)) => Cell::Bytes(it.into()),
-        (Scalar::Binary, Datum::Text(it)) => text(it.into()),
-        (Scalar::Binary, Datum::Json(it)) => {
-            Cell::Bytes(BASE64_STANDARD.decode(&*json::string(it)?).ok()?.into())
-        }
-        (Scalar::Json, Datum::Json(it)) => text((*it).into()),
+        (Scalar::Binary, Datum::Bytes(bytes)) => Cell::Bytes(bytes.into()),
+        (Scalar::Binary, Datum::Text(content)) => text(content.into()),
+        (Scalar::Binary, Datum::Json(literal)) => Cell::Bytes(
+            BASE64_STANDARD
+                .decode(&*json::string(literal)?)
+                .ok()?
+                .into(),
+        ),
+        (Scalar::Json, Datum::Json(literal)) => text((*literal).into()),
         (Scalar::Json, _) => Cell::Bytes(serde_json::to_vec(value).ok()?.into()),
         _ => return None,
     };
@@ -64,14 +68,14 @@ pub(super) fn cell<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<(Cell<'a>
 #[inline(always)]
 pub(super) fn plain<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<Cell<'a>> {
     Some(match (column, value) {
-        (Scalar::Long, Datum::Long(it)) => Cell::Whole((*it).into()),
-        (Scalar::Double, Datum::Double(it)) => Cell::Double(*it),
-        (Scalar::String, Datum::Text(it)) => Cell::Bytes(it.as_bytes().into()),
-        (Scalar::Long, Datum::Json(it)) => Cell::Whole(it.parse::<i64>().ok()?.into()),
-        (Scalar::Double, Datum::Json(it)) if it.as_bytes().last()?.is_ascii_digit() => {
-            Cell::Double(numbers::double(it).filter(|it| it.1)?.0)
+        (Scalar::Long, Datum::Long(whole)) => Cell::Whole((*whole).into()),
+        (Scalar::Double, Datum::Double(double)) => Cell::Double(*double),
+        (Scalar::String, Datum::Text(text)) => Cell::Bytes(text.as_bytes().into()),
+        (Scalar::Long, Datum::Json(literal)) => Cell::Whole(literal.parse::<i64>().ok()?.into()),
+        (Scalar::Double, Datum::Json(literal)) if literal.as_bytes().last()?.is_ascii_digit() => {
+            Cell::Double(numbers::double(literal).filter(|parsed| parsed.1)?.0)
         }
-        (Scalar::String, Datum::Json(it)) => match it.as_bytes() {
+        (Scalar::String, Datum::Json(literal)) => match literal.as_bytes() {
             [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Cell::Bytes(inner.into()),
             _ => return None,
         },
@@ -82,17 +86,17 @@ pub(super) fn plain<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<Cell<'a>
 #[inline]
 fn text(text: Cow<'_, str>) -> Cell<'_> {
     Cell::Bytes(match text {
-        Cow::Borrowed(it) => it.as_bytes().into(),
-        Cow::Owned(it) => it.into_bytes().into(),
+        Cow::Borrowed(text) => text.as_bytes().into(),
+        Cow::Owned(text) => text.into_bytes().into(),
     })
 }
 
 #[inline]
 fn string<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
     match value {
-        Datum::Text(it) | Datum::Decimal(it) => Some(it.into()),
-        Datum::Json(it) => json::string(it),
-        Datum::Bytes(it) => str::from_utf8(it).ok().map(Cow::Borrowed),
+        Datum::Text(text) | Datum::Decimal(text) => Some(text.into()),
+        Datum::Json(literal) => json::string(literal),
+        Datum::Bytes(bytes) => str::from_utf8(bytes).ok().map(Cow::Borrowed),
         _ => None,
     }
 }
@@ -100,19 +104,21 @@ fn string<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
 #[inline]
 fn number<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
     match value {
-        Datum::Json(it) if matches!(it.as_bytes(), [b'-' | b'0'..=b'9', ..]) => Some((*it).into()),
-        Datum::Decimal(it) => Some(it.into()),
-        Datum::Long(it) => Some(it.to_string().into()),
-        Datum::Double(it) if it.fract() == 0.0 => Some(format!("{it:.0}").into()),
-        Datum::Double(it) => Some(it.to_string().into()),
+        Datum::Json(literal) if matches!(literal.as_bytes(), [b'-' | b'0'..=b'9', ..]) => {
+            Some((*literal).into())
+        }
+        Datum::Decimal(text) => Some(text.into()),
+        Datum::Long(whole) => Some(whole.to_string().into()),
+        Datum::Double(double) if double.fract() == 0.0 => Some(format!("{double:.0}").into()),
+        Datum::Double(double) => Some(double.to_string().into()),
         _ => None,
     }
 }
 
 #[inline]
 fn long(value: &Datum<'_>) -> Option<i64> {
-    if let Datum::Long(it) = value {
-        return Some(*it);
+    if let Datum::Long(whole) = value {
+        return Some(*whole);
     }
     let text = number(value)?;
     text.parse()
@@ -126,14 +132,14 @@ fn date(value: &Datum<'_>) -> Option<i64> {
         (_, Some(text)) => text
             .parse::<NaiveDate>()
             .ok()
-            .map(|it| it.to_epoch_days().into()),
+            .map(|date| date.to_epoch_days().into()),
         _ => long(value),
     }
 }
 
 /// The parser would also take `01-02-03` for a day in the year 1.
 fn iso<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
-    string(value).filter(|it| it.find('-') == Some(4))
+    string(value).filter(|text| text.find('-') == Some(4))
 }
 
 fn timestamp(value: &Datum<'_>, has_zone: bool) -> Option<(Cell<'static>, bool)> {
@@ -172,7 +178,7 @@ fn timestamp(value: &Datum<'_>, has_zone: bool) -> Option<(Cell<'static>, bool)>
             (
                 at.timestamp(),
                 nanos,
-                nanos < 1_000_000_000 && fraction.skip(6).all(|it| it == b'0'),
+                nanos < 1_000_000_000 && fraction.skip(6).all(|digit| digit == b'0'),
             )
         }
     };

@@ -62,7 +62,8 @@ impl<'a> Described<'a> {
             .cloned()
             .map(ColumnRequest::declared)
             .collect();
-        let is_row = |it: &DataField| it.name == "after" && matches!(it.kind, DataType::Struct(_));
+        let is_row =
+            |field: &DataField| field.name == "after" && matches!(field.kind, DataType::Struct(_));
         Self {
             schemas,
             lists_fields: has_format_3 && declared.iter().any(is_row),
@@ -96,7 +97,7 @@ impl<'a> Described<'a> {
         let key = (
             part,
             frame.id,
-            Some(schema.selector(frame)).filter(|it| !it.is_empty()),
+            Some(schema.selector(frame)).filter(|selector| !selector.is_empty()),
         );
         let role = if part == Part::Key {
             Role::Key
@@ -134,15 +135,15 @@ impl<'a> Described<'a> {
             ),
             None => no_object(why),
         };
-        let text = str::from_utf8(without_bom(frame.map_or(bytes, |it| it.payload)))
-            .map_err(|it| invalid(&it))?;
+        let text = str::from_utf8(without_bom(frame.map_or(bytes, |frame| frame.payload)))
+            .map_err(|error| invalid(&error))?;
         let envelope =
-            Envelope::of(text, self.last.as_ref().map(|it| it.text)).filter(|_| has_format_2);
+            Envelope::of(text, self.last.as_ref().map(|last| last.text)).filter(|_| has_format_2);
         let Some((envelope, carried)) =
-            envelope.and_then(|it| Some((it, self.carried(it.schema)?)))
+            envelope.and_then(|envelope| Some((envelope, self.carried(envelope.schema)?)))
         else {
             out.object(table, text, Level::default())
-                .map_err(|it| invalid(&it))?;
+                .map_err(|error| invalid(&error))?;
             if self.lists_fields
                 && let Some(names) = after_fields_in(text)
             {
@@ -169,7 +170,7 @@ impl<'a> Described<'a> {
     }
 
     fn carried(&mut self, text: &'a str) -> Option<Rc<EmbeddedSchema<'a>>> {
-        if self.last.as_ref().is_none_or(|it| it.text != text) {
+        if self.last.as_ref().is_none_or(|last| last.text != text) {
             self.last = Some(
                 self.carried
                     .get(text)
@@ -184,7 +185,7 @@ impl<'a> Described<'a> {
         let schema = ConnectSchema::compile(text)?;
         let mut kind = schema.data_type();
         let mut wrapper = None;
-        if let Some(declared) = self.declared.iter().find(|it| it.name == "payload") {
+        if let Some(declared) = self.declared.iter().find(|field| field.name == "payload") {
             kind = DataType::Struct(vec![DataField::new(&declared.name, kind)]);
             wrapper = Some(Arc::new(vec![FieldName {
                 name: declared.name.clone(),
@@ -273,10 +274,15 @@ fn after_fields(kind: &DataType) -> Option<String> {
     let DataType::Struct(fields) = kind else {
         return None;
     };
-    let field = |name: &str| fields.iter().find(|it| it.name == name).map(|it| &it.kind);
+    let field = |name: &str| {
+        fields
+            .iter()
+            .find(|field| field.name == name)
+            .map(|field| &field.kind)
+    };
     match field("op").and(field("source")).and(field("after")) {
         Some(DataType::Struct(row)) => {
-            serde_json::to_string(&Vec::from_iter(row.iter().map(|it| &it.name))).ok()
+            serde_json::to_string(&Vec::from_iter(row.iter().map(|field| &field.name))).ok()
         }
         _ => after_fields(field("payload")?),
     }
@@ -302,7 +308,7 @@ fn after_fields_in(event: &str) -> Option<String> {
 /// A declared type replaces the schema's. A struct keeps the fields that its declaration omits.
 fn apply_declared(fields: &mut [DataField], declared: &[DataField]) {
     for field in fields {
-        if let Some(same) = declared.iter().find(|it| it.name == field.name) {
+        if let Some(same) = declared.iter().find(|other| other.name == field.name) {
             replace(&mut field.kind, &same.kind);
         }
     }

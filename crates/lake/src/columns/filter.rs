@@ -37,7 +37,8 @@ pub(crate) fn retain(
                 return false;
             }
             file.rows += 1;
-            (file.first_offset, file.last_offset) = (file.first_offset.min(offset), offset);
+            file.first_offset = file.first_offset.min(offset);
+            file.last_offset = offset;
             file.min_timestamp = file.min_timestamp.min(timestamp_ms);
             file.max_timestamp = file.max_timestamp.max(timestamp_ms);
             true

@@ -108,8 +108,10 @@ impl Inference {
         if field.len() > MAX_NAME_BYTES || field == REST || self.wanted.len() > self.room {
             return;
         }
-        match self.wanted.iter_mut().find(|it| {
-            it.0 == parent && it.1 == field && (cause == Cause::FirstValue || it.2 == scalar)
+        match self.wanted.iter_mut().find(|wanted| {
+            wanted.0 == parent
+                && wanted.1 == field
+                && (cause == Cause::FirstValue || wanted.2 == scalar)
         }) {
             Some((_, _, known @ (Scalar::Int | Scalar::Long), _))
                 if matches!(scalar, Scalar::Long | Scalar::Double | UNSIGNED) =>

@@ -86,11 +86,12 @@ fn join(earlier: TableFile, later: TableFile) -> TableFile {
 
 fn origins(target: &Schema, source: &Schema) -> Result<Vec<Origin>, ParquetError> {
     let mut origins = Vec::from_iter((0..FIXED_LEAVES).map(Origin::Same));
-    let [ours, theirs] = [target, source].map(|it| Parts::new(0, &it.columns, FIXED_LEAVES));
+    let [ours, theirs] =
+        [target, source].map(|schema| Parts::new(0, &schema.columns, FIXED_LEAVES));
     match_fields(&ours, &theirs, Level::default(), &mut origins);
     if origins
         .iter()
-        .filter(|it| matches!(it, Origin::Same(_)))
+        .filter(|origin| matches!(origin, Origin::Same(_)))
         .count()
         != FIXED_LEAVES + source.leaves()
     {
@@ -103,12 +104,14 @@ fn origins(target: &Schema, source: &Schema) -> Result<Vec<Origin>, ParquetError
 
 fn match_fields(ours: &Parts<'_>, theirs: &Parts<'_>, at: Level, origins: &mut Vec<Origin>) {
     let sibling = theirs.nodes.first().filter(|_| at != Level::default());
-    let absent = sibling.map_or(Origin::Absent, |it| Origin::Beside(it.leaves.start, at));
+    let absent = sibling.map_or(Origin::Absent, |sibling| {
+        Origin::Beside(sibling.leaves.start, at)
+    });
     for node in &ours.nodes {
         let wanted = node.column;
-        let is_same = |it: &&Node<'_>| {
-            (it.column.role, &it.column.field) == (wanted.role, &wanted.field)
-                && it.column.signature() == wanted.signature()
+        let is_same = |candidate: &&Node<'_>| {
+            (candidate.column.role, &candidate.column.field) == (wanted.role, &wanted.field)
+                && candidate.column.signature() == wanted.signature()
         };
         match theirs.nodes.iter().find(is_same) {
             Some(same) => match_column(node, same, at.inside(), origins),

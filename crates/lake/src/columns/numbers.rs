@@ -16,8 +16,9 @@ impl Digits {
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
         let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let all = Some([whole, fraction].concat())
-            .filter(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit()))?;
+        let all = Some([whole, fraction].concat()).filter(|digits| {
+            !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
+        })?;
         let exponent = i64::from(exponent.parse::<i32>().ok()?) + whole.len() as i64
             - all.trim_end_matches('0').len() as i64;
         let digits = all.trim_matches('0');
@@ -46,7 +47,10 @@ pub(super) fn double(text: &str) -> Option<(f64, bool)> {
     if let Ok(whole) = text.parse::<i64>() {
         return (whole.unsigned_abs() <= MAX_EXACT).then_some((whole as f64, true));
     }
-    let number = text.parse().ok().filter(|it: &f64| it.is_finite())?;
+    let number = text
+        .parse()
+        .ok()
+        .filter(|number: &f64| number.is_finite())?;
     if text.len() <= SAFE_DIGITS && (number.is_normal() || text == "0.0") {
         return Some((number, true));
     }

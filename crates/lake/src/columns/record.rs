@@ -139,15 +139,17 @@ impl<'a> RowWriter<'a> {
         ];
         let errors = roles
             .iter()
-            .filter(|it| it.1)
-            .map(|it| ColumnRequest::of_role(it.0, DataType::Scalar(Scalar::String)));
+            .filter(|entry| entry.1)
+            .map(|entry| ColumnRequest::of_role(entry.0, DataType::Scalar(Scalar::String)));
         if self.decoding.value == ValueFormat::Registry {
             fields.extend(errors.clone());
         }
         // The misfits may be gone once the fields have their columns.
         [fields, inferred, self.inference.rests(), errors.collect()]
             .into_iter()
-            .find(|it| evolve::next(self.schema, it, self.decoding.has_format_2).is_some())
+            .find(|requests| {
+                evolve::next(self.schema, requests, self.decoding.has_format_2).is_some()
+            })
     }
 
     /// Returns `true` if the columns do not hold the whole part.
@@ -166,7 +168,11 @@ impl<'a> RowWriter<'a> {
         if decoded.is_err() && out.bytes() == before {
             self.undecoded.push((part, record.offset));
         }
-        let Some(why) = decoded.err().map(|it| it.to_string()).or(out.take_misfit()) else {
+        let Some(why) = decoded
+            .err()
+            .map(|error| error.to_string())
+            .or(out.take_misfit())
+        else {
             return false;
         };
         out.whole(

@@ -138,7 +138,11 @@ impl Rows {
         Self {
             count: 0,
             bytes: 0,
-            leaves: schema.columns().iter().map(|it| Leaf::new(it)).collect(),
+            leaves: schema
+                .columns()
+                .iter()
+                .map(|column| Leaf::new(column))
+                .collect(),
             arena: BytesMut::new(),
         }
     }
@@ -160,13 +164,13 @@ impl Rows {
             ByteArray::from(self.arena.split().freeze())
         };
         match (&mut leaf.values, cell) {
-            (Values::Boolean(all), Cell::Boolean(it)) => all.push(*it),
-            (Values::Int(all), Cell::Whole(it)) => all.push(*it as i32),
-            (Values::Long(all), Cell::Whole(it)) => all.push(*it as i64),
-            (Values::Double(all), Cell::Double(it)) => all.push(*it),
-            (Values::Bytes(all), Cell::Bytes(it)) => all.push(keep(it)),
-            (Values::Fixed(all, size), Cell::Whole(it)) => {
-                all.push(keep(&it.to_be_bytes()[16 - *size..]).into())
+            (Values::Boolean(all), Cell::Boolean(flag)) => all.push(*flag),
+            (Values::Int(all), Cell::Whole(whole)) => all.push(*whole as i32),
+            (Values::Long(all), Cell::Whole(whole)) => all.push(*whole as i64),
+            (Values::Double(all), Cell::Double(double)) => all.push(*double),
+            (Values::Bytes(all), Cell::Bytes(bytes)) => all.push(keep(bytes)),
+            (Values::Fixed(all, size), Cell::Whole(whole)) => {
+                all.push(keep(&whole.to_be_bytes()[16 - *size..]).into())
             }
             _ => {}
         }
@@ -179,7 +183,7 @@ impl Rows {
             self.bytes += LEVEL_BYTES * leaves.len();
             self.leaves[leaves.clone()]
                 .iter_mut()
-                .for_each(|it| it.push_level(self.count, at));
+                .for_each(|leaf| leaf.push_level(self.count, at));
         }
     }
 
@@ -262,7 +266,7 @@ impl Rows {
                 .zip(times_us)
                 .map(|(offset, us)| keeps(*offset, us / 1000)),
         );
-        self.count = kept.iter().filter(|it| **it).count();
+        self.count = kept.iter().filter(|is_kept| **is_kept).count();
         for leaf in &mut self.leaves {
             leaf.pad(kept.len());
             leaf.retain(&kept);
@@ -278,8 +282,7 @@ impl Rows {
     ) -> Result<(), ParquetError> {
         for mut leaf in self.leaves {
             leaf.pad(self.count);
-            let has_nan =
-                matches!(&leaf.values, Values::Double(all) if all.iter().any(|it| it.is_nan()));
+            let has_nan = matches!(&leaf.values, Values::Double(all) if all.iter().any(|value| value.is_nan()));
             write_column(&mut |writer| leaf.write(writer), has_nan)?;
         }
         Ok(())
@@ -355,7 +358,11 @@ impl Leaf {
         let mut levels = Vec::new();
         let mut values = Vec::new();
         for (at, definition) in self.definitions.iter().enumerate() {
-            if self.repetitions.get(at).is_none_or(|it| *it == 0) {
+            if self
+                .repetitions
+                .get(at)
+                .is_none_or(|repetition| *repetition == 0)
+            {
                 is_kept = rows.next() == Some(&true);
             }
             levels.push(is_kept);

@@ -67,19 +67,23 @@ impl<'a> Shredder<'a> {
         let mut nodes = table
             .nodes
             .iter()
-            .filter(|it| it.column.role == role)
+            .filter(|node| node.column.role == role)
             .peekable();
         if nodes.peek().is_none() {
             self.note(format_args!(
                 "the table has its limit of {MAX_COLUMNS} columns"
             ));
         }
-        nodes.for_each(|it| self.write(it, value, Level::default()));
+        nodes.for_each(|node| self.write(node, value, Level::default()));
     }
 
     /// Fills the columns `schema` and `payload`, if the table has them as plain JSON.
     pub(super) fn envelope(&mut self, table: &Parts<'_>, envelope: Envelope<'_>) {
-        for node in table.nodes.iter().filter(|it| is_of_envelope(table, it)) {
+        for node in table
+            .nodes
+            .iter()
+            .filter(|node| is_of_envelope(table, node))
+        {
             let text = if node.column.field == "schema" {
                 envelope.schema
             } else {
@@ -112,7 +116,7 @@ impl<'a> Shredder<'a> {
             let value = match (field, &inner) {
                 (Some(field), _) => &values[*field],
                 (None, Some((binding, values))) if !FieldName::is_branch(&node.column.aliases) => {
-                    binding.fields[position].map_or(&Datum::Null, |it| &values[it])
+                    binding.fields[position].map_or(&Datum::Null, |index| &values[index])
                 }
                 _ => &Datum::Null,
             };
@@ -123,7 +127,11 @@ impl<'a> Shredder<'a> {
             }
         }
         let mut rest = Vec::new();
-        for field in binding.unbound.iter().filter(|it| !values[**it].is_null()) {
+        for field in binding
+            .unbound
+            .iter()
+            .filter(|index| !values[**index].is_null())
+        {
             self.note_without_column(parts, &shape[*field].name);
             rest.push((shape[*field].name.clone(), values[*field].explained()));
         }
@@ -234,11 +242,11 @@ impl<'a> Shredder<'a> {
             (Kind::Struct, Datum::Json(text)) => self.object(&node.parts, text, inside).ok(),
             (Kind::List, Datum::List(items)) => self.list(node, items, inside),
             (Kind::List, Datum::Json(text)) => {
-                elements(text).and_then(|it| self.list(node, &it, inside))
+                elements(text).and_then(|elements| self.list(node, &elements, inside))
             }
             (Kind::Map, Datum::Map(entries)) => self.map(node, entries, inside),
             (Kind::Map, Datum::Json(text)) => {
-                entries(text).and_then(|it| self.map(node, &it, inside))
+                entries(text).and_then(|entries| self.map(node, &entries, inside))
             }
             _ => None,
         };
@@ -332,7 +340,7 @@ impl<'a> Shredder<'a> {
             .parts
             .nodes
             .last()
-            .filter(|_| entries.iter().all(|it| keys.insert(&it.0)))?;
+            .filter(|_| entries.iter().all(|entry| keys.insert(&entry.0)))?;
         self.begin_elements(node, entries.len(), at)?;
         for (number, (key, value)) in entries.iter().enumerate() {
             self.rows.push(
@@ -377,7 +385,7 @@ impl<'a> Shredder<'a> {
 
 /// An outbox table has a field `payload` of its own.
 fn is_of_envelope(table: &Parts<'_>, node: &Node<'_>) -> bool {
-    let is_json = |it: &Node<'_>| it.column.kind == Kind::Scalar(Scalar::Json);
+    let is_json = |node: &Node<'_>| node.column.kind == Kind::Scalar(Scalar::Json);
     match &*node.column.field {
         "payload" if !node.column.is_declared => table
             .slot("schema", 0)
@@ -393,20 +401,20 @@ fn is_outgrown(parts: &Parts<'_>, node: &Node<'_>, value: &Datum<'_>) -> bool {
         Datum::Logical(pair) => (&pair.0, &pair.1),
         _ => (value, value),
     };
-    let fit = |it: &Node<'_>, value| match it.column.kind {
-        Kind::Scalar(scalar) => cell(scalar, value).map(|it| it.1),
+    let fit = |node: &Node<'_>, value| match node.column.kind {
+        Kind::Scalar(scalar) => cell(scalar, value).map(|converted| converted.1),
         _ => Some(false),
     };
     let is_decimal = matches!(node.column.kind, Kind::Scalar(Scalar::Decimal(..)));
     let mut siblings = parts
         .nodes
         .iter()
-        .filter(|it| it.slot == node.slot && it.column.is_declared);
+        .filter(|other| other.slot == node.slot && other.column.is_declared);
     (node.is_in_change || matches!(meaning, Datum::Decimal(_)))
         && node.may_grow_in.is_some()
         && fit(node, meaning).is_none()
         && (is_decimal || fit(node, stored).is_none())
-        && siblings.any(|it| fit(it, meaning) == Some(true))
+        && siblings.any(|sibling| fit(sibling, meaning) == Some(true))
 }
 
 /// Debezium's decimals are base64 by default. As strings, they have a point if they have a scale, and no exponent.
@@ -427,8 +435,8 @@ fn branch<'d, 'v>(shape: &Shape, values: &'d [Datum<'v>]) -> Option<&'d Datum<'v
 /// Stops after more elements than any row has room for.
 fn elements(text: &str) -> Option<Vec<Datum<'_>>> {
     let mut all = Vec::new();
-    for_each_element(text, |it| {
-        all.extend((all.len() < MAX_ELEMENTS).then_some(Datum::Json(it)))
+    for_each_element(text, |element| {
+        all.extend((all.len() < MAX_ELEMENTS).then_some(Datum::Json(element)))
     })
     .ok()?;
     Some(all)
@@ -436,8 +444,8 @@ fn elements(text: &str) -> Option<Vec<Datum<'_>>> {
 
 fn entries(text: &str) -> Option<Vec<(String, Datum<'_>)>> {
     let mut all = Vec::new();
-    for_each_field(text, |name, it| {
-        all.extend((all.len() < MAX_ELEMENTS).then(|| (name.into_owned(), Datum::Json(it))))
+    for_each_field(text, |name, value| {
+        all.extend((all.len() < MAX_ELEMENTS).then(|| (name.into_owned(), Datum::Json(value))))
     })
     .ok()?;
     Some(all)

@@ -87,7 +87,7 @@ pub(crate) fn has_decoded(
 
 /// Returns `true` if a row of `new` lacks or changes a value that `old` has for these parts of the same record.
 pub(crate) fn contradicts(old: Bytes, new: Bytes, parts: &[Part]) -> Result<bool, ParquetError> {
-    let roles = Vec::from_iter(parts.iter().flat_map(|it| roles(*it)).copied());
+    let roles = Vec::from_iter(parts.iter().flat_map(|part| roles(*part)).copied());
     let rows = |content: Bytes| {
         let file = SerializedFileReader::new(content)?;
         let columns = projection(&file, &["offset"], &roles)?;
@@ -98,7 +98,7 @@ pub(crate) fn contradicts(old: Bytes, new: Bytes, parts: &[Part]) -> Result<bool
 
 /// Compares the rows with the same offset, up to the first difference. Returns the number of kept rows, and whether there is a difference.
 fn compare(mut old: RowIter<'_>, mut new: RowIter<'_>) -> Result<(u64, bool), ParquetError> {
-    let offset = |row: &Row| match row.get_column_iter().find(|it| it.0 == "offset") {
+    let offset = |row: &Row| match row.get_column_iter().find(|cell| cell.0 == "offset") {
         Some((_, Field::Long(offset))) => Ok(*offset),
         _ => Err(ParquetError::General("a row has no offset".to_owned())),
     };
@@ -131,11 +131,11 @@ fn compare(mut old: RowIter<'_>, mut new: RowIter<'_>) -> Result<(u64, bool), Pa
 fn keeps_row(old: &Row, new: &Row) -> bool {
     let mut cells = new.get_column_iter();
     old.get_column_iter()
-        .filter(|it| *it.1 != Field::Null)
+        .filter(|cell| *cell.1 != Field::Null)
         .all(|(name, old)| {
             cells
-                .find(|it| it.0 == name)
-                .is_some_and(|it| keeps(old, it.1))
+                .find(|cell| cell.0 == name)
+                .is_some_and(|cell| keeps(old, cell.1))
         })
 }
 
@@ -170,9 +170,9 @@ fn projection(
     let metadata = file.metadata().file_metadata();
     let root = metadata.schema();
     let mut columns = schema_of(metadata)?.columns;
-    columns.retain(|it| roles.contains(&it.role));
-    let is_wanted = |it: &&Arc<Type>| {
-        fixed.contains(&it.name()) || columns.iter().any(|column| column.name == it.name())
+    columns.retain(|column| roles.contains(&column.role));
+    let is_wanted = |field: &&Arc<Type>| {
+        fixed.contains(&field.name()) || columns.iter().any(|column| column.name == field.name())
     };
     Type::group_type_builder(root.name())
         .with_fields(
@@ -188,7 +188,7 @@ fn projection(
 fn has_cells(row: &Row, start: usize) -> bool {
     row.get_column_iter()
         .skip(start)
-        .any(|it| *it.1 != Field::Null)
+        .any(|cell| *cell.1 != Field::Null)
 }
 
 fn keyed_row(row: &Row) -> Result<KeyedRow, ParquetError> {

@@ -20,14 +20,21 @@ use crate::testing::{MemoryTable, files_in, manifests_in, rows_in};
 fn read(file: &Encoded) -> Vec<Value> {
     rows_in(file.1.clone())
         .iter()
-        .map(|row| object(row[7..].iter().chain([&row[5]]).map(|it| (&it.0, &it.1))))
+        .map(|row| {
+            object(
+                row[7..]
+                    .iter()
+                    .chain([&row[5]])
+                    .map(|cell| (&cell.0, &cell.1)),
+            )
+        })
         .collect()
 }
 
 fn object<'a>(columns: impl Iterator<Item = (&'a String, &'a Field)>) -> Value {
     columns
-        .filter(|it| *it.1 != Field::Null)
-        .map(|(name, it)| (name.clone(), value(it)))
+        .filter(|cell| *cell.1 != Field::Null)
+        .map(|(name, field)| (name.clone(), value(field)))
         .collect()
 }
 
@@ -38,19 +45,29 @@ fn value(field: &Field) -> Value {
         Field::MapInternal(map) => map
             .entries()
             .iter()
-            .map(|it| (value(&it.0).as_str().unwrap().to_owned(), value(&it.1)))
+            .map(|entry| {
+                (
+                    value(&entry.0).as_str().unwrap().to_owned(),
+                    value(&entry.1),
+                )
+            })
             .collect(),
-        Field::Str(it) => json!(it),
-        Field::Bytes(it) => json!(String::from_utf8_lossy(it.data())),
-        Field::Double(it) => json!(it),
-        Field::TimestampMicros(it) => json!(it),
+        Field::Str(text) => json!(text),
+        Field::Bytes(bytes) => json!(String::from_utf8_lossy(bytes.data())),
+        Field::Double(number) => json!(number),
+        Field::TimestampMicros(micros) => json!(micros),
         Field::Decimal(_) | Field::Date(_) => json!(field.to_string()),
         other => other.to_string().parse().unwrap(),
     }
 }
 
 fn names(table: &MemoryTable) -> Vec<&str> {
-    table.schema.columns.iter().map(|it| &*it.name).collect()
+    table
+        .schema
+        .columns
+        .iter()
+        .map(|column| &*column.name)
+        .collect()
 }
 
 fn merged(schema: &Schema, files: &[Encoded]) -> Encoded {
@@ -63,10 +80,10 @@ fn merged(schema: &Schema, files: &[Encoded]) -> Encoded {
 fn number_takes_whole_and_fractional_values_in_any_order() {
     let mut table = MemoryTable::of_json("");
     let prices = ["10", "19.99", "5.5", "20.0", "1e2"]
-        .map(|it| read(&table.convert(&[format!(r#"{{"p":{it}}}"#)])));
+        .map(|price| read(&table.convert(&[format!(r#"{{"p":{price}}}"#)])));
     assert_eq!(
         prices.concat(),
-        [10.0, 19.99, 5.5, 20.0, 100.0].map(|it| json!({"p": it}))
+        [10.0, 19.99, 5.5, 20.0, 100.0].map(|price| json!({"p": price}))
     );
     let ids = [json!({"id": 1}), json!({"id": i64::MAX})];
     assert_eq!(
@@ -213,9 +230,9 @@ fn names_are_readable_distinct_and_independent_of_the_order() {
         let mut table = MemoryTable::of_json("");
         table.convert(&[format!(
             "{{{}}}",
-            pairs.map(|it| format!(r#""{}":1"#, it.0)).join(",")
+            pairs.map(|pair| format!(r#""{}":1"#, pair.0)).join(",")
         )]);
-        assert_eq!(names(&table), pairs.map(|it| it.1));
+        assert_eq!(names(&table), pairs.map(|pair| pair.1));
         pairs.reverse();
     }
 }
@@ -292,7 +309,7 @@ fn convert_avro(table: &mut MemoryTable, kind: Value, payloads: &[&[u8]]) -> Enc
         strandline_schemas::Schema::compile(&source).unwrap(),
     );
     table.convert(&Vec::from_iter(
-        payloads.iter().map(|it| [&[0; 5], *it].concat()),
+        payloads.iter().map(|payload| [&[0; 5], *payload].concat()),
     ))
 }
 
@@ -397,7 +414,7 @@ fn sample_of_a_change_event_keeps_its_list_of_fields() {
 
 fn nested() -> impl Strategy<Value = Value> {
     let flags =
-        || prop::collection::btree_map("[xyz]", any::<bool>(), 0..3).prop_map(|it| json!(it));
+        || prop::collection::btree_map("[xyz]", any::<bool>(), 0..3).prop_map(|flags| json!(flags));
     let inner = (
         flags(),
         prop::option::of(prop::collection::vec(prop::option::of(flags()), 0..3)),
@@ -406,12 +423,12 @@ fn nested() -> impl Strategy<Value = Value> {
             object
                 .as_object_mut()
                 .unwrap()
-                .extend(list.map(|it| ("l".to_owned(), json!(it))));
+                .extend(list.map(|list| ("l".to_owned(), json!(list))));
             object
         });
     let map = prop::collection::btree_map("[pq]", prop::option::of(inner), 0..3);
     (flags(), prop::option::of(map))
-        .prop_map(|(s, map)| map.map_or_else(|| json!({"s": s}), |it| json!({"m": it})))
+        .prop_map(|(s, map)| map.map_or_else(|| json!({"s": s}), |map| json!({"m": map})))
 }
 
 proptest! {
@@ -425,10 +442,10 @@ proptest! {
     #[test]
     fn filter_keeps_each_nested_value_with_its_row(rows in prop::collection::vec((nested(), any::<bool>()), 1..8)) {
         let mut table = MemoryTable::of_json("m map<string,struct<l list<struct<x boolean>>>>, s struct<x boolean>");
-        let (file, content) = table.convert(&Vec::from_iter(rows.iter().map(|it| it.0.to_string())));
+        let (file, content) = table.convert(&Vec::from_iter(rows.iter().map(|row| row.0.to_string())));
         let kept = filter::retain(&file, content, |offset| rows[(offset - file.first_offset) as usize].1).unwrap();
-        let expected = Vec::from_iter(rows.into_iter().filter(|it| it.1).map(|it| it.0));
-        prop_assert_eq!(kept.as_ref().map(read), Some(expected).filter(|it| !it.is_empty()));
+        let expected = Vec::from_iter(rows.into_iter().filter(|row| row.1).map(|row| row.0));
+        prop_assert_eq!(kept.as_ref().map(read), Some(expected).filter(|rows| !rows.is_empty()));
     }
 
     /// Each file has its own schema, so the same ids and positions have other meanings.

@@ -65,7 +65,7 @@ impl Node<'_> {
                 .parts
                 .nodes
                 .last_mut()
-                .is_some_and(|it| it.declare(inner)),
+                .is_some_and(|node| node.declare(inner)),
             (Kind::Struct, DataType::Struct(fields)) => {
                 self.parts.declare(fields);
                 true
@@ -103,23 +103,23 @@ impl<'s> Parts<'s> {
                 is_old_row: false,
             });
         }
-        if ["op", "source"].iter().all(|it| slots.contains_key(it)) {
+        if ["op", "source"].iter().all(|name| slots.contains_key(name)) {
             let rows = nodes
                 .iter_mut()
-                .filter(|it| matches!(&*it.column.field, "before" | "after"));
+                .filter(|node| matches!(&*node.column.field, "before" | "after"));
             for row in rows {
                 row.is_old_row = row.column.field == "before";
                 row.parts
                     .nodes
                     .iter_mut()
-                    .for_each(|it| it.is_in_change = true);
+                    .for_each(|node| node.is_in_change = true);
             }
         }
         Self {
             id,
             nodes,
             slots,
-            rest: columns.iter().position(|it| it.field == REST),
+            rest: columns.iter().position(|column| column.field == REST),
             bindings: RefCell::default(),
         }
     }
@@ -129,12 +129,12 @@ impl<'s> Parts<'s> {
             let mut same = Vec::from_iter(
                 self.nodes
                     .iter_mut()
-                    .filter(|it| it.column.role.is_field() && it.column.field == field.name),
+                    .filter(|node| node.column.role.is_field() && node.column.field == field.name),
             );
-            same.iter_mut().for_each(|it| it.may_grow_in = None);
-            if let Some(declared) = same.iter_mut().position(|it| it.declare(&field.kind)) {
+            same.iter_mut().for_each(|node| node.may_grow_in = None);
+            if let Some(declared) = same.iter_mut().position(|node| node.declare(&field.kind)) {
                 same.remove(declared);
-                same.into_iter().for_each(|it| it.is_superseded = true);
+                same.into_iter().for_each(|node| node.is_superseded = true);
             }
         }
     }
@@ -156,22 +156,25 @@ impl<'s> Parts<'s> {
 
     pub(super) fn binding(&self, shape: &Shape) -> Rc<Binding> {
         let mut bindings = self.bindings.borrow_mut();
-        if let Some(known) = bindings.iter().find(|it| Arc::ptr_eq(&it.shape, shape)) {
+        if let Some(known) = bindings
+            .iter()
+            .find(|binding| Arc::ptr_eq(&binding.shape, shape))
+        {
             return Rc::clone(known);
         }
-        let own = Vec::from_iter(
-            shape
-                .iter()
-                .map(|it| self.slots.get(&*it.name).map(|at| self.nodes[*at].column)),
-        );
+        let own = Vec::from_iter(shape.iter().map(|field| {
+            self.slots
+                .get(&*field.name)
+                .map(|at| self.nodes[*at].column)
+        }));
         let sources = Vec::from_iter(
             self.nodes
                 .iter()
-                .map(|it| source_of(it.column, shape, &own)),
+                .map(|node| source_of(node.column, shape, &own)),
         );
-        let fields = Vec::from_iter(sources.iter().map(|it| it.0));
+        let fields = Vec::from_iter(sources.iter().map(|source| source.0));
         let unbound = (0..shape.len())
-            .filter(|it| !fields.contains(&Some(*it)))
+            .filter(|index| !fields.contains(&Some(*index)))
             .collect();
         let binding = Rc::new(Binding {
             shape: Arc::clone(shape),
@@ -197,10 +200,10 @@ impl<'s> Parts<'s> {
             self.bindings
                 .borrow()
                 .iter()
-                .flat_map(|it| &it.distinct)
+                .flat_map(|binding| &binding.distinct)
                 .map(request),
         );
-        all.extend(self.nodes.iter().flat_map(|it| it.parts.distinctions()));
+        all.extend(self.nodes.iter().flat_map(|node| node.parts.distinctions()));
         all
     }
 }
@@ -214,7 +217,7 @@ fn source_of(
     shape: &[FieldName],
     own: &[Option<&Column>],
 ) -> (Option<usize>, bool) {
-    let named = shape.iter().position(|it| it.name == column.field);
+    let named = shape.iter().position(|field| field.name == column.field);
     let is_field = column.role.is_field() && column.field != REST;
     if !is_field || column.is_distinct {
         return (named.filter(|_| is_field), false);
@@ -223,16 +226,20 @@ fn source_of(
         column.aliases.contains(name)
             || aliases
                 .iter()
-                .any(|it| *it == column.field || column.aliases.contains(it))
+                .any(|alias| *alias == column.field || column.aliases.contains(alias))
     };
     let mut renamed = None;
-    for (at, field) in shape.iter().enumerate().filter(|it| Some(it.0) != named) {
-        let was_related = own[at].map(|it| is_related(&it.field, &it.aliases));
+    for (at, field) in shape
+        .iter()
+        .enumerate()
+        .filter(|entry| Some(entry.0) != named)
+    {
+        let was_related = own[at].map(|column| is_related(&column.field, &column.aliases));
         match (is_related(&field.name, &field.aliases), was_related, named) {
             (true, _, Some(_)) | (_, Some(true), Some(_)) | (true, Some(false), _) => {
                 return (named, true);
             }
-            (true, ..) if !own[at].is_some_and(|it| it.is_distinct) => {
+            (true, ..) if !own[at].is_some_and(|column| column.is_distinct) => {
                 renamed = renamed.or(Some(at))
             }
             _ => {}

@@ -43,23 +43,28 @@ pub(super) struct Field {
 impl<'s> Changes<'s> {
     pub(super) fn of(schema: &'s Schema) -> Option<Self> {
         let within = |columns: &'s [Column], payload| {
-            let all = |name: &'static str| columns.iter().filter(move |it| it.field == name);
+            let all =
+                |name: &'static str| columns.iter().filter(move |column| column.field == name);
             let after = all("after")
-                .max_by_key(|it| it.kind == Kind::Struct)
+                .max_by_key(|column| column.kind == Kind::Struct)
                 .filter(|_| all("source").chain(all("before")).next().is_some())?;
             Some(Self {
                 payload,
-                op: all("op").find(|it| it.kind == TEXT)?,
+                op: all("op").find(|column| column.kind == TEXT)?,
                 after,
-                before: all("before").find(|it| it.kind == Kind::Struct),
-                source: all("source").max_by_key(|it| it.kind == Kind::Struct),
-                micros: all("ts_us")
-                    .find(|it| matches!(it.kind, Kind::Scalar(Scalar::Long | Scalar::Double))),
+                before: all("before").find(|column| column.kind == Kind::Struct),
+                source: all("source").max_by_key(|column| column.kind == Kind::Struct),
+                micros: all("ts_us").find(|column| {
+                    matches!(column.kind, Kind::Scalar(Scalar::Long | Scalar::Double))
+                }),
             })
         };
-        let mut payloads = schema.columns.iter().filter(|it| it.field == "payload");
+        let mut payloads = schema
+            .columns
+            .iter()
+            .filter(|column| column.field == "payload");
         within(&schema.columns, None)
-            .or_else(|| payloads.find_map(|it| within(&it.parts, Some(it))))
+            .or_else(|| payloads.find_map(|payload| within(&payload.parts, Some(payload))))
     }
 
     pub(super) fn op(&self, dialect: Dialect) -> String {
@@ -85,11 +90,11 @@ impl<'s> Changes<'s> {
             let part = source
                 .parts
                 .iter()
-                .find(|it| it.field == name && it.kind == TEXT)?;
+                .find(|column| column.field == name && column.kind == TEXT)?;
             Some(self.path(&[source, part], dialect))
         };
         let [schema, db, table] = ["schema", "db", "table"]
-            .map(|it| part(it).unwrap_or_else(|| "CAST(NULL AS string)".to_owned()));
+            .map(|name| part(name).unwrap_or_else(|| "CAST(NULL AS string)".to_owned()));
         format!("coalesce(coalesce({schema}, {db}) || '.' || {table}, '')")
     }
 
@@ -97,7 +102,7 @@ impl<'s> Changes<'s> {
     pub(super) fn micros(&self, dialect: Dialect) -> String {
         self.micros.map_or_else(
             || "CAST(NULL AS bigint)".to_owned(),
-            |it| self.path(&[it], dialect),
+            |column| self.path(&[column], dialect),
         )
     }
 
@@ -113,18 +118,25 @@ impl<'s> Changes<'s> {
                 mismatch: None,
             }];
         }
-        let mut names = Vec::from_iter(live.into_iter().flatten().map(|it| (&it.0, it.1.as_ref())));
-        for column in parts.iter().filter(|it| live.is_none() || it.field == REST) {
+        let mut names = Vec::from_iter(
+            live.into_iter()
+                .flatten()
+                .map(|field| (&field.0, field.1.as_ref())),
+        );
+        for column in parts
+            .iter()
+            .filter(|column| live.is_none() || column.field == REST)
+        {
             names.extend(
                 names
                     .iter()
-                    .all(|it| *it.0 != column.field)
+                    .all(|known| *known.0 != column.field)
                     .then_some((&column.field, None)),
             );
         }
         let field = |(name, kind): (&String, _)| {
             self.field(
-                &Vec::from_iter(parts.iter().filter(|it| it.field == *name)),
+                &Vec::from_iter(parts.iter().filter(|column| column.field == *name)),
                 kind,
                 dialect,
             )
@@ -136,8 +148,12 @@ impl<'s> Changes<'s> {
     pub(super) fn key(&self, key: &DataType, dialect: Dialect) -> Option<String> {
         let of_row = |after: &'s Column| {
             let part = |field: &DataField| {
-                let columns =
-                    Vec::from_iter(after.parts.iter().filter(|it| it.field == field.name));
+                let columns = Vec::from_iter(
+                    after
+                        .parts
+                        .iter()
+                        .filter(|column| column.field == field.name),
+                );
                 Some(format!(
                     "hex(CAST({} AS string))",
                     Self { after, ..*self }
@@ -166,10 +182,13 @@ impl<'s> Changes<'s> {
             self.after
                 .parts
                 .iter()
-                .filter(|it| it.field == field.name)
+                .filter(|column| column.field == field.name)
                 .count()
         };
-        fields_of(key).into_iter().flatten().any(|it| count(it) > 1)
+        fields_of(key)
+            .into_iter()
+            .flatten()
+            .any(|field| count(field) > 1)
     }
 
     /// Joins the columns that a field has had.
@@ -181,25 +200,25 @@ impl<'s> Changes<'s> {
     ) -> Option<Field> {
         let typed = columns
             .iter()
-            .position(|it| Some(&it.to_field().kind) == newest)
+            .position(|column| Some(&column.to_field().kind) == newest)
             .unwrap_or(columns.len().checked_sub(1)?);
         // A later string column has the numbers that the decimal cannot hold.
         let is_decimal = matches!(columns[typed].kind, Kind::Scalar(Scalar::Decimal(..)));
         let main = columns[typed..]
             .iter()
-            .find(|it| is_decimal && it.kind == TEXT && it.is_declared)
+            .find(|column| is_decimal && column.kind == TEXT && column.is_declared)
             .unwrap_or(&columns[typed]);
-        let path = |it: &Column| self.path(&[self.after, it], dialect);
+        let path = |column: &Column| self.path(&[self.after, column], dialect);
         let mut values = vec![path(main)];
         let mut present = Vec::new();
-        for other in columns.iter().rev().filter(|it| it.id != main.id) {
+        for other in columns.iter().rev().filter(|column| column.id != main.id) {
             present.push(format!("{} IS NOT NULL", path(other)));
             if let Kind::Scalar(from) = other.kind
                 && let Kind::Scalar(to) = main.kind
                 && is_convertible(from, to)
             {
                 let old = path(other);
-                let [source, target] = [from, to].map(|it| dialect.type_name(it));
+                let [source, target] = [from, to].map(|scalar| dialect.type_name(scalar));
                 let new = format!("try_cast({old} AS {target})");
                 // Only a schema shows that the database has rounded its values too.
                 values.push(if newest.is_some() || to == Scalar::String {
@@ -218,8 +237,8 @@ impl<'s> Changes<'s> {
             .then(|| format!("{value} IS NULL AND ({})", present.join(" OR ")));
         // If rows have both, the number is the stored form of a time, and no earlier type of the text.
         if let Some(condition) = &mut mismatch
-            && let Some(number) = columns.iter().find(|it| {
-                it.kind == Kind::Scalar(Scalar::Long) && main.kind == TEXT && !is_decimal
+            && let Some(number) = columns.iter().find(|column| {
+                column.kind == Kind::Scalar(Scalar::Long) && main.kind == TEXT && !is_decimal
             })
         {
             let text = path(main);
@@ -244,7 +263,7 @@ impl<'s> Changes<'s> {
             self.payload
                 .iter()
                 .chain(columns)
-                .map(|it| dialect.name(&it.name)),
+                .map(|column| dialect.name(&column.name)),
         )
         .join(".")
     }
@@ -252,16 +271,21 @@ impl<'s> Changes<'s> {
 
 /// Returns the columns that the type of an event gives its row.
 pub(super) fn row_of(event: &DataType) -> Option<Vec<Live>> {
-    let after = fields_of(event)?.iter().find(|it| it.name == "after")?;
-    let live = |it: &DataField| (it.name.clone(), Some(it.kind.clone()));
+    let after = fields_of(event)?
+        .iter()
+        .find(|field| field.name == "after")?;
+    let live = |field: &DataField| (field.name.clone(), Some(field.kind.clone()));
     Some(fields_of(&after.kind)?.iter().map(live).collect())
 }
 
 /// Returns whether the table has decoded keys with all fields of this type.
 pub(super) fn is_stored_key(schema: &Schema, key: &DataType) -> bool {
-    let columns = schema.columns.iter().filter(|it| it.role == Role::Key);
-    let parts = columns.flat_map(|it| &it.parts);
-    let is_stored = |field: &DataField| parts.clone().any(|it| it.field == field.name);
+    let columns = schema
+        .columns
+        .iter()
+        .filter(|column| column.role == Role::Key);
+    let parts = columns.flat_map(|column| &column.parts);
+    let is_stored = |field: &DataField| parts.clone().any(|column| column.field == field.name);
     fields_of(key).into_iter().flatten().all(is_stored)
 }
 

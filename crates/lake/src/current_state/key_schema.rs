@@ -28,7 +28,7 @@ pub(super) struct KeySchema {
 impl KeySchema {
     /// Returns `None` if the `newest` key neither names nor carries its schema.
     pub(super) fn of(newest: &Record, dialect: Dialect) -> Option<Self> {
-        let [key, headers] = ["key", "headers"].map(|it| dialect.name(it));
+        let [key, headers] = ["key", "headers"].map(|name| dialect.name(name));
         let bytes = newest.key.as_deref()?;
         let prefix = |pattern: &str| format!("regexp_extract(hex({key}), '{pattern}', 0)");
         let header = HEADERS.into_iter().find_map(|name| {
@@ -37,7 +37,7 @@ impl KeySchema {
                 newest
                     .headers
                     .iter()
-                    .rfind(|it| it.0 == name)?
+                    .rfind(|header| header.0 == name)?
                     .1
                     .as_deref()?,
             ))
@@ -53,7 +53,7 @@ impl KeySchema {
         } else {
             let text = str::from_utf8(bytes)
                 .ok()
-                .filter(|it| it.starts_with(r#"{"schema":{"#))?;
+                .filter(|text| text.starts_with(r#"{"schema":{"#))?;
             let end = r#"},"payload":"#;
             (prefix(CARRIED), &bytes[..text.find(end)? + end.len()])
         };
@@ -101,5 +101,5 @@ pub(super) fn has_other_form(newest: &Record, dialect: Dialect) -> Option<String
 }
 
 fn hex(bytes: &[u8]) -> String {
-    Vec::from_iter(bytes.iter().map(|it| format!("{it:02X}"))).concat()
+    Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02X}"))).concat()
 }

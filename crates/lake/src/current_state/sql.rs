@@ -95,8 +95,8 @@ impl Query {
         let (set_up, origin) = self.origin();
         let bytes = self.dialect.name("#bytes");
         let joined = match row_key.zip(changes) {
-            Some((row_key, it)) => {
-                let is_deletion = format!("{tombstone} OR {} = 'd'", it.op(self.dialect));
+            Some((row_key, changes)) => {
+                let is_deletion = format!("{tombstone} OR {} = 'd'", changes.op(self.dialect));
                 self.joined(&row_key, &is_deletion, key_schema)
             }
             None => format!("SELECT *, {bytes} AS {id} FROM keyed"),
@@ -131,7 +131,7 @@ WHERE CASE{guards}
         let names = std::iter::once(self.dialect.name("value"))
             .chain(self.of_role(schema, Role::Field))
             .chain(self.of_role(schema, Role::Value));
-        Vec::from_iter(names.map(|it| format!("{it} IS NULL"))).join(" AND ")
+        Vec::from_iter(names.map(|name| format!("{name} IS NULL"))).join(" AND ")
     }
 
     /// Returns the condition that a change omits any value, and the join that finds these for the newest changes.
@@ -160,8 +160,8 @@ WHERE CASE{guards}
             self.names(["#key", "#bytes", "#schema", "#gone", "#twin"]);
         let order = self.names(["timestamp", "offset"]).join(", ");
         let [row_key, is_gone] =
-            [row_key, is_deletion].map(|it| self.dialect.last(it, &bytes, &order));
-        let of_row = key_schema.map_or("''", |it| &it.of_row);
+            [row_key, is_deletion].map(|expression| self.dialect.last(expression, &bytes, &order));
+        let of_row = key_schema.map_or("''", |key_schema| &key_schema.of_row);
         let peers = format!("({bytes}) OVER (PARTITION BY {id}, {schema})");
         format!(
             "SELECT * FROM (SELECT *, {schema} <> '' AND min{peers} <> max{peers} AS {twin} FROM (
@@ -174,9 +174,9 @@ WHERE CASE{guards}
     fn of_records(&self, schema: &Schema) -> Parts {
         let names = ["partition", "offset", "timestamp", "key", "value"]
             .into_iter()
-            .chain(schema.columns.iter().map(|it| &*it.name));
+            .chain(schema.columns.iter().map(|column| &*column.name));
         Parts {
-            selected: names.map(|it| self.dialect.name(it)).collect(),
+            selected: names.map(|name| self.dialect.name(name)).collect(),
             relevant: format!("{} IS NOT NULL", self.dialect.name("key")),
             ..Parts::default()
         }
@@ -196,13 +196,21 @@ WHERE CASE{guards}
         let mut misfits = vec![format!("{op} IS NULL"), changes.lacks_row(dialect)];
         misfits.extend(
             self.of_role(schema, Role::ValueError)
-                .map(|it| format!("{it} NOT LIKE '{IN_OLD_ROW}%'")),
+                .map(|name| format!("{name} NOT LIKE '{IN_OLD_ROW}%'")),
         );
-        parts.row_key = newest.key.as_ref().and_then(|it| changes.key(it, dialect));
-        misfits.extend(parts.row_key.iter().map(|it| format!("({it}) IS NULL")));
+        parts.row_key = newest
+            .key
+            .as_ref()
+            .and_then(|key| changes.key(key, dialect));
+        misfits.extend(
+            parts
+                .row_key
+                .iter()
+                .map(|row_key| format!("({row_key}) IS NULL")),
+        );
         let is_former = key_schema
             .filter(|_| self.lacks_compacted)
-            .map_or("false", |it| &it.is_former);
+            .map_or("false", |key_schema| &key_schema.is_former);
         parts.columns = format!(
             ",\n    {} AS {source}, {} AS {micros}, {is_former} AS {former}",
             changes.source(dialect),
@@ -210,7 +218,7 @@ WHERE CASE{guards}
         );
         let fields = changes.fields(newest.row.as_deref(), dialect);
         let names = self.of_role(schema, Role::AfterFields).next();
-        let is_retyped = newest.key.as_ref().map(|it| changes.has_retyped(it));
+        let is_retyped = newest.key.as_ref().map(|key| changes.has_retyped(key));
         let may_differ = is_retyped != Some(false) || self.of_role(schema, Role::Key).count() > 1;
         let is_unmatched = may_differ && parts.row_key.is_none();
         let unmatched = newest.other_key.as_deref().filter(|_| is_unmatched);
@@ -228,7 +236,8 @@ WHERE CASE{guards}
             let name = dialect.name(&field.name);
             parts.selected.push(format!("{value} AS {name}"));
         }
-        (parts.relevant, parts.join) = (marks.is_kept, marks.join);
+        parts.relevant = marks.is_kept;
+        parts.join = marks.join;
         parts.branches = format!(
             "\n  WHEN {key} IS NULL THEN {}\n  WHEN {op} IN ('d', 'm') THEN false",
             dialect.failure(" has no key, so the current state is unknown")
@@ -252,7 +261,7 @@ WHERE CASE{guards}
     /// Makes the query fail on the rows that meet a condition, or mark them. Each group of conditions has its reason.
     fn refuse(&self, parts: &mut Parts, doubts: &[(Vec<String>, &str)]) {
         let mut branches = String::new();
-        for (conditions, why) in doubts.iter().filter(|it| !it.0.is_empty()) {
+        for (conditions, why) in doubts.iter().filter(|doubt| !doubt.0.is_empty()) {
             let result = if self.allows_misfits {
                 "true".to_owned()
             } else {
@@ -287,7 +296,7 @@ WHERE CASE{guards}
         let value = &field.value;
         if field.kind == DataType::JSON {
             let texts = [UNCHANGED, UNCHANGED_BYTES, UNCHANGED_UUID];
-            misfits.extend(texts.map(|it| format!("instr({value}, '\"{it}\"') > 0")));
+            misfits.extend(texts.map(|text| format!("instr({value}, '\"{text}\"') > 0")));
             let bytes = format!("{:?}", UNCHANGED.as_bytes()).replace(' ', "");
             misfits.push(format!("instr(replace({value}, ' ', ''), '{bytes}') > 0"));
         }
@@ -330,7 +339,7 @@ WHERE CASE{guards}
     fn origin(&self) -> (String, String) {
         match (&self.origin, self.dialect) {
             (Origin::Catalog(parts), dialect) => {
-                let [catalog, namespace, table] = parts.each_ref().map(|it| dialect.name(it));
+                let [catalog, namespace, table] = parts.each_ref().map(|part| dialect.name(part));
                 // DuckDB takes all levels of a namespace as one name.
                 (
                     String::new(),
@@ -361,12 +370,12 @@ WHERE CASE{guards}
         schema
             .columns
             .iter()
-            .filter(move |it| it.role == role)
-            .map(|it| self.dialect.name(&it.name))
+            .filter(move |column| column.role == role)
+            .map(|column| self.dialect.name(&column.name))
     }
 
     fn names<const N: usize>(&self, names: [&str; N]) -> [String; N] {
-        names.map(|it| self.dialect.name(it))
+        names.map(|name| self.dialect.name(name))
     }
 }
 
@@ -374,7 +383,8 @@ WHERE CASE{guards}
 fn is_omitted(value: &str, kind: &DataType) -> Option<String> {
     use Scalar::{Binary, Double, Int, Long};
     let binary = format!("CAST('{UNCHANGED}' AS binary)");
-    let has = |list: &str, it: &str| format!("coalesce(array_contains({list}, {it}), false)");
+    let has =
+        |list: &str, element: &str| format!("coalesce(array_contains({list}, {element}), false)");
     Some(match kind {
         // The object is an `hstore` as text.
         DataType::Scalar(Scalar::String) => format!(
@@ -392,7 +402,9 @@ fn is_omitted(value: &str, kind: &DataType) -> Option<String> {
                 let texts = [UNCHANGED, UNCHANGED_BYTES, UNCHANGED_UUID];
                 format!(
                     "({})",
-                    texts.map(|it| has(value, &format!("'{it}'"))).join(" OR ")
+                    texts
+                        .map(|text| has(value, &format!("'{text}'")))
+                        .join(" OR ")
                 )
             }
             DataType::Scalar(Binary) => has(value, &binary),

@@ -27,9 +27,10 @@ impl TableEvents {
         dialect: Dialect,
     ) -> Self {
         let [partition, offset, timestamp, source, micros] =
-            ["partition", "offset", "timestamp", "#source", "#micros"].map(|it| dialect.name(it));
+            ["partition", "offset", "timestamp", "#source", "#micros"]
+                .map(|name| dialect.name(name));
         let [s, p, own, cut, cut_micros] =
-            ["#s", "#p", "#own", "#cut", "#cut_micros"].map(|it| dialect.name(it));
+            ["#s", "#p", "#own", "#cut", "#cut_micros"].map(|name| dialect.name(name));
         let here = |condition: &str, of: &str| format!("max(CASE WHEN {condition} THEN {of} END)");
         let anywhere = |condition: &str, of: &str| {
             format!("max({}) OVER (PARTITION BY s)", here(condition, of))
@@ -40,7 +41,7 @@ impl TableEvents {
             anywhere("is_cut", "t"),
             anywhere("is_cut", "u")
         );
-        let [key, rekeyed] = ["key", "#rekeyed"].map(|it| dialect.name(it));
+        let [key, rekeyed] = ["key", "#rekeyed"].map(|name| dialect.name(name));
         let unmatched = unmatched.unwrap_or("false");
         // Another table of the topic may always have had another key.
         columns += &format!(
@@ -50,10 +51,10 @@ impl TableEvents {
         );
         let mut dropped = Vec::new();
         for (at, field) in fields.iter().enumerate().filter(|_| names.is_some()) {
-            let [o, t] = ["o", "t"].map(|it| dialect.name(&format!("#{it}{at}")));
+            let [o, t] = ["o", "t"].map(|prefix| dialect.name(&format!("#{prefix}{at}")));
             let lacks = field.listed_as.as_ref().map_or_else(
                 || "false".to_owned(),
-                |it| format!("instr(f, {}) = 0", dialect.literal(it)),
+                |name| format!("instr(f, {}) = 0", dialect.literal(name)),
             );
             columns += &format!(
                 ",\n    {} AS {o}, {} AS {t}",

@@ -31,14 +31,14 @@ impl Chains {
     ) -> Result<States, LakeError> {
         let others = (0..)
             .take(self.partitions)
-            .filter(|it| !own.contains_key(it));
+            .filter(|partition| !own.contains_key(partition));
         let reads = Vec::from_iter(others.map(|partition| async move {
             let mut state = self.published(keys, partition).await;
             if state.is_err() {
                 self.tier.bucket().clock().sleep(PUBLISHING_TIME).await;
                 state = self.published(keys, partition).await;
             }
-            Ok::<_, LakeError>(state?.map(|it| (partition, Arc::new(it))))
+            Ok::<_, LakeError>(state?.map(|state| (partition, Arc::new(state))))
         }));
         let found: Vec<_> = stream::iter(reads)
             .buffer_unordered(PARALLEL_CHAINS)

@@ -39,16 +39,19 @@ pub(super) fn leaves(kind: &Value) -> BTreeSet<String> {
         .as_array()
         .into_iter()
         .flatten()
-        .map(|it| (format!("{}{}", it["id"], it["name"]), &it["type"]));
-    let others = ["element", "key", "value"]
-        .into_iter()
-        .filter_map(|it| Some((format!("{}{it}", kind[format!("{it}-id")]), kind.get(it)?)));
+        .map(|field| (format!("{}{}", field["id"], field["name"]), &field["type"]));
+    let others = ["element", "key", "value"].into_iter().filter_map(|part| {
+        Some((
+            format!("{}{part}", kind[format!("{part}-id")]),
+            kind.get(part)?,
+        ))
+    });
     fields
         .chain(others)
         .flat_map(|(name, kind)| {
             leaves(kind)
                 .into_iter()
-                .map(move |it| format!("{name}.{it}"))
+                .map(move |leaf| format!("{name}.{leaf}"))
         })
         .collect()
 }

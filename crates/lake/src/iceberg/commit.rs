@@ -83,7 +83,11 @@ impl Commit<'_> {
         states: &'s States,
         unchecked: &BTreeSet<i32>,
     ) -> Result<(Vec<Change<'s>>, Option<LakeError>), LakeError> {
-        let reads = Vec::from_iter(groups.into_iter().map(|it| self.objects.open(table, it)));
+        let reads = Vec::from_iter(
+            groups
+                .into_iter()
+                .map(|group| self.objects.open(table, group)),
+        );
         let mut changes: Vec<Change<'s>> = stream::iter(reads)
             .buffered(PARALLEL_MANIFESTS)
             .try_collect()
@@ -93,7 +97,10 @@ impl Commit<'_> {
         let mut work = Vec::new();
         for (at, change) in changes.iter().enumerate() {
             for (&partition, &version) in &change.group.versions {
-                if let Some(state) = states.get(&partition).filter(|it| it.version >= version) {
+                if let Some(state) = states
+                    .get(&partition)
+                    .filter(|state| state.version >= version)
+                {
                     let is_checking = change.is_damaged || unchecked.contains(&partition);
                     let entries = change.entries.get(&partition).unwrap_or(&none);
                     work.push(async move {
@@ -130,14 +137,15 @@ impl Commit<'_> {
     ) -> Result<Versions, LakeError> {
         let partitions = changes
             .iter()
-            .flat_map(|it| it.group.versions.keys().copied())
+            .flat_map(|change| change.group.versions.keys().copied())
             .collect();
         let mut backoff = Backoff::new(BACKOFF);
         let overtaken =
             || LakeError::Catalog("another writer has changed the same partitions".to_owned());
         loop {
             let newest = self.lifecycle.reload(table).await?.ok_or_else(overtaken)?;
-            let [before, now] = [&*table, &newest].map(|it| it.current().map(|it| it.snapshot_id));
+            let [before, now] = [&*table, &newest]
+                .map(|metadata| metadata.current().map(|snapshot| snapshot.snapshot_id));
             *table = newest;
             if before != now {
                 base = self.base(table).await?;
@@ -145,7 +153,7 @@ impl Commit<'_> {
                     .groups
                     .of(&partitions)
                     .iter()
-                    .eq(changes.iter().map(|it| &it.group))
+                    .eq(changes.iter().map(|change| &change.group))
                 {
                     return Err(overtaken());
                 }
@@ -208,8 +216,8 @@ impl Commit<'_> {
         let has_delta_encoding = !self.settings.has_format_2
             || changes
                 .iter()
-                .flat_map(|it| it.shares.values())
-                .any(|it| it.has_delta_encoding);
+                .flat_map(|change| change.shares.values())
+                .any(|share| share.has_delta_encoding);
         let mut updates = Vec::from_iter(
             table
                 .setting(VECTORIZATION, "false")

@@ -52,31 +52,41 @@ impl Groups {
 
     /// Returns the entry of the list's header, if any manifest is shared.
     pub(super) fn header(&self) -> Option<(&'static str, String)> {
-        let shared = self.0.iter().filter(|it| it.versions.len() > 1);
-        let shared = BTreeMap::from_iter(
-            shared.flat_map(|group| group.listed.iter().map(|it| (name_of(it), &group.versions))),
-        );
+        let shared = self.0.iter().filter(|group| group.versions.len() > 1);
+        let shared = BTreeMap::from_iter(shared.flat_map(|group| {
+            group
+                .listed
+                .iter()
+                .map(|manifest| (name_of(manifest), &group.versions))
+        }));
         Some((SHARED_KEY, serde_json::to_string(&shared).ok()?)).filter(|_| !shared.is_empty())
     }
 
     pub(super) fn versions(&self) -> Versions {
-        self.0.iter().flat_map(|it| it.versions.clone()).collect()
+        self.0
+            .iter()
+            .flat_map(|group| group.versions.clone())
+            .collect()
     }
 
     pub(super) fn listed(&self) -> impl Iterator<Item = &Listed> {
-        self.0.iter().flat_map(|it| &it.listed)
+        self.0.iter().flat_map(|group| &group.listed)
     }
 
     /// Returns the groups of these partitions.
     pub(super) fn of(&self, partitions: &BTreeSet<i32>) -> Vec<Group> {
         let known = self.versions();
-        let old = self
-            .0
+        let old = self.0.iter().filter(|group| {
+            group
+                .versions
+                .keys()
+                .any(|partition| partitions.contains(partition))
+        });
+        let new = partitions
             .iter()
-            .filter(|it| it.versions.keys().any(|it| partitions.contains(it)));
-        let new = partitions.iter().filter(|it| !known.contains_key(it));
-        let new = new.map(|it| Group {
-            versions: [(*it, 0)].into(),
+            .filter(|partition| !known.contains_key(partition));
+        let new = new.map(|partition| Group {
+            versions: [(*partition, 0)].into(),
             listed: Vec::new(),
         });
         let mut all = Vec::from_iter(old.cloned().chain(new));
@@ -91,11 +101,15 @@ impl Groups {
         let mut manifests = 0;
         groups.retain(|group| {
             let has_room = files < MAX_COMMIT_FILES && manifests < MAX_COMMIT_MANIFESTS;
-            let listed: i64 = group.listed.iter().flat_map(|it| it.files).sum();
+            let listed: i64 = group
+                .listed
+                .iter()
+                .flat_map(|manifest| manifest.files)
+                .sum();
             files += group
                 .versions
                 .keys()
-                .filter_map(|it| due.get(it))
+                .filter_map(|partition| due.get(partition))
                 .sum::<usize>()
                 .max(listed.try_into().unwrap_or(0));
             manifests += usize::from(!may_share);

@@ -65,7 +65,7 @@ impl Lifecycle {
             .catalog
             .load(&self.name)
             .await?
-            .filter(|it| it.table_uuid == table.table_uuid))
+            .filter(|loaded| loaded.table_uuid == table.table_uuid))
     }
 
     /// Returns the table with all columns. It replaces the table of an earlier topic if `is_deleted` accepts its id.
@@ -96,19 +96,22 @@ impl Lifecycle {
         if self.round != round
             || !found
                 .as_ref()
-                .is_some_and(|it| it.has_structure_of(&schema))
+                .is_some_and(|table| table.has_structure_of(&schema))
         {
-            (schema, self.round) = (self.topic.newest_schema().await?, round);
+            schema = self.topic.newest_schema().await?;
+            self.round = round;
         }
-        let is_here =
-            |it: &TableMetadata| it.properties.get(LOCATION) == Some(&self.locations.table_url());
+        let is_here = |table: &TableMetadata| {
+            table.properties.get(LOCATION) == Some(&self.locations.table_url())
+        };
         if self.must_recreate
             || found
                 .as_ref()
-                .is_some_and(|it| is_here(it) && it.has_lost_columns(&schema))
+                .is_some_and(|table| is_here(table) && table.has_lost_columns(&schema))
         {
             self.catalog.drop_table(&self.name).await?;
-            (found, self.must_recreate) = (None, false);
+            found = None;
+            self.must_recreate = false;
         }
         let mut table = match found {
             Some(table) if is_here(&table) => table,
@@ -172,7 +175,7 @@ impl Lifecycle {
                 stored => String::from_utf8_lossy(&stored?).into_owned(),
             });
         }
-        if let Some(former) = self.used_name.as_ref().filter(|it| **it != self.name) {
+        if let Some(former) = self.used_name.as_ref().filter(|name| **name != self.name) {
             let table = match self.catalog.load(former).await {
                 // The catalogue may not allow the former name at all.
                 Err(LakeError::Rejected {
@@ -181,7 +184,7 @@ impl Lifecycle {
                 }) => None,
                 table => table?,
             };
-            if table.and_then(|it| self.topic_of(&it)) == Some(self.locations.keys.topic_id) {
+            if table.and_then(|table| self.topic_of(&table)) == Some(self.locations.keys.topic_id) {
                 self.catalog.drop_table(former).await?;
                 tracing::info!(
                     former,
@@ -310,7 +313,9 @@ impl Lifecycle {
                     ..
                 },
             ) => {
-                request.as_object_mut().and_then(|it| it.remove("location"));
+                request
+                    .as_object_mut()
+                    .and_then(|fields| fields.remove("location"));
                 let created = self.catalog.create(&request).await;
                 if created.is_ok() {
                     tracing::info!(table = self.name, reason = %first, "the catalogue has rejected the table's location");
@@ -318,7 +323,7 @@ impl Lifecycle {
                 let is_plain = self
                     .name
                     .bytes()
-                    .all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+                    .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
                 let hint = if is_plain {
                     ""
                 } else {

@@ -122,35 +122,45 @@ pub(super) fn encode_manifest(
 ) -> AvroResult<Vec<u8>> {
     let is_mixed = entries
         .first()
-        .is_some_and(|it| it.day == TableFile::MIXED_DAYS);
-    let records = entries.iter().map(|it| {
+        .is_some_and(|entry| entry.day == TableFile::MIXED_DAYS);
+    let records = entries.iter().map(|entry| {
         let Statistics {
             sizes,
             values,
             nulls,
             lower,
             upper,
-        } = &it.statistics;
+        } = &entry.statistics;
         let day = if is_mixed {
             Either::First(Unpartitioned {})
         } else {
             Either::Second(StoredPartition {
-                timestamp_day: Some(it.day),
+                timestamp_day: Some(entry.day),
             })
         };
-        let url = &it.url;
+        let url = &entry.url;
         let lower = Some(lower);
         let upper = Some(upper);
-        let row = it.first_row_id;
+        let row = entry.first_row_id;
         let file = match has_format_2 {
-            false => Either::First((0, url, "PARQUET", day, it.rows, it.bytes, lower, upper, row)),
+            false => Either::First((
+                0,
+                url,
+                "PARQUET",
+                day,
+                entry.rows,
+                entry.bytes,
+                lower,
+                upper,
+                row,
+            )),
             true => Either::Second((
                 0,
                 url,
                 "PARQUET",
                 day,
-                it.rows,
-                it.bytes,
+                entry.rows,
+                entry.bytes,
                 lower,
                 upper,
                 row,
@@ -161,10 +171,10 @@ pub(super) fn encode_manifest(
             )),
         };
         (
-            it.status as i32,
-            Some(it.snapshot_id),
-            Some(it.sequence),
-            Some(it.sequence),
+            entry.status as i32,
+            Some(entry.snapshot_id),
+            Some(entry.sequence),
+            Some(entry.sequence),
             file,
         )
     });
@@ -274,10 +284,10 @@ pub(super) fn encode_list(
     header: &[(&str, String)],
     has_format_2: bool,
 ) -> AvroResult<Vec<u8>> {
-    let records = list.iter().map(|it| {
-        let url = &it.url;
-        let [a, b, c] = it.files.map(|it| it as i32);
-        let [d, e, f] = it.rows;
+    let records = list.iter().map(|manifest| {
+        let url = &manifest.url;
+        let [a, b, c] = manifest.files.map(|count| count as i32);
+        let [d, e, f] = manifest.rows;
         let Listed {
             bytes,
             spec_id: spec,
@@ -286,7 +296,7 @@ pub(super) fn encode_list(
             snapshot_id: id,
             first_row_id: row,
             ..
-        } = *it;
+        } = *manifest;
         match has_format_2 {
             false => Either::First((url, bytes, spec, 0, at, min, id, a, b, c, d, e, f, row)),
             true => Either::Second((
@@ -304,7 +314,7 @@ pub(super) fn encode_list(
                 e,
                 f,
                 row,
-                &it.partitions,
+                &manifest.partitions,
             )),
         }
     });
@@ -345,26 +355,26 @@ fn list_schema(has_format_2: bool) -> Value {
 }
 
 pub(crate) fn decode_list(file: &[u8]) -> Option<Vec<Listed>> {
-    let listed = |it: StoredManifest| Listed {
-        url: it.manifest_path,
-        bytes: it.manifest_length,
-        spec_id: it.partition_spec_id,
-        sequence: it.sequence_number,
-        min_sequence: it.min_sequence_number,
-        snapshot_id: it.added_snapshot_id,
+    let listed = |stored: StoredManifest| Listed {
+        url: stored.manifest_path,
+        bytes: stored.manifest_length,
+        spec_id: stored.partition_spec_id,
+        sequence: stored.sequence_number,
+        min_sequence: stored.min_sequence_number,
+        snapshot_id: stored.added_snapshot_id,
         files: [
-            it.added_files_count,
-            it.existing_files_count,
-            it.deleted_files_count,
+            stored.added_files_count,
+            stored.existing_files_count,
+            stored.deleted_files_count,
         ]
         .map(i64::from),
         rows: [
-            it.added_rows_count,
-            it.existing_rows_count,
-            it.deleted_rows_count,
+            stored.added_rows_count,
+            stored.existing_rows_count,
+            stored.deleted_rows_count,
         ],
-        partitions: it.partitions,
-        first_row_id: it.first_row_id,
+        partitions: stored.partitions,
+        first_row_id: stored.first_row_id,
     };
     Some(read_file(file)?.into_iter().map(listed).collect())
 }

@@ -130,14 +130,17 @@ impl TableMetadata {
         let spec = self
             .partition_specs
             .iter()
-            .find(|it| it["fields"] == json!([]))?;
+            .find(|spec| spec["fields"] == json!([]))?;
         spec["spec-id"].as_i64()?.try_into().ok()
     }
 
     /// Returns the update that sets a property, unless the table has this value.
     pub(super) fn setting(&self, name: &str, value: &str) -> Option<Value> {
-        (self.properties.get(name).is_none_or(|it| it != value))
-            .then(|| json!({"action": "set-properties", "updates": {name: value}}))
+        (self
+            .properties
+            .get(name)
+            .is_none_or(|stored| stored != value))
+        .then(|| json!({"action": "set-properties", "updates": {name: value}}))
     }
 
     /// Returns the updates that give the table all columns of `schema`, the format version, and its protection.
@@ -152,7 +155,7 @@ impl TableMetadata {
             let id = self
                 .partition_specs
                 .iter()
-                .filter_map(|it| it["spec-id"].as_i64())
+                .filter_map(|spec| spec["spec-id"].as_i64())
                 .max()
                 .unwrap_or(0)
                 + 1;
@@ -189,7 +192,10 @@ pub(super) fn partition_fields() -> Value {
 
 /// Glue can return the names in lower case.
 fn folded(schema: &Value) -> BTreeSet<String> {
-    leaves(schema).iter().map(|it| it.to_lowercase()).collect()
+    leaves(schema)
+        .iter()
+        .map(|leaf| leaf.to_lowercase())
+        .collect()
 }
 
 fn checksum(schema: &Value) -> String {

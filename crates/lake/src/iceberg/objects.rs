@@ -65,7 +65,7 @@ impl Objects {
                 match entry
                     .statistics
                     .partition()
-                    .filter(|it| group.versions.contains_key(it))
+                    .filter(|partition| group.versions.contains_key(partition))
                 {
                     Some(partition) => drop(
                         entries
@@ -94,15 +94,18 @@ impl Objects {
         share: &mut Share<'_>,
     ) -> Result<(), LakeError> {
         let limit = MAX_STATISTICS / columns.clamp(1, statistics::MAX_COLUMNS);
-        let mut files = Vec::from_iter(share.state.files.iter().filter(|it| !it.is_lost));
+        let mut files = Vec::from_iter(share.state.files.iter().filter(|file| !file.is_lost));
         let mut wanted = Vec::new();
-        files.sort_by_key(|it| Reverse(it.last_offset));
+        files.sort_by_key(|file| Reverse(file.last_offset));
         // The oldest file shows whether an earlier release has written any.
-        let oldest = files.iter().min_by_key(|it| it.version).map(|it| it.id);
+        let oldest = files
+            .iter()
+            .min_by_key(|file| file.version)
+            .map(|file| file.id);
         for (rank, file) in files.into_iter().enumerate() {
             let is_described = entries
                 .get(&self.locations.data_url(partition, file))
-                .is_some_and(|it| it.statistics.has_columns());
+                .is_some_and(|entry| entry.statistics.has_columns());
             match (rank < limit || Some(file.id) == oldest, is_described) {
                 (true, false) => wanted.push(file),
                 (false, true) => drop(
@@ -120,11 +123,11 @@ impl Objects {
                 file.bytes,
             )
             .await?;
-            Ok::<_, LakeError>(footer.map(|it| {
+            Ok::<_, LakeError>(footer.map(|footer| {
                 (
                     file.id,
-                    Statistics::of_footer(&it),
-                    statistics::has_delta_encoding(&it),
+                    Statistics::of_footer(&footer),
+                    statistics::has_delta_encoding(&footer),
                 )
             }))
         };
@@ -136,7 +139,7 @@ impl Objects {
         for (id, statistics, has_delta_encoding) in found
             .into_iter()
             .flatten()
-            .filter(|it| it.1.partition() == Some(partition))
+            .filter(|found| found.1.partition() == Some(partition))
         {
             share.statistics.insert(id, statistics);
             share.has_delta_encoding |= has_delta_encoding;
@@ -163,7 +166,10 @@ impl Objects {
             let is_listed = entries.contains_key(&self.locations.url(&to));
             let is_intact = match (is_checking, must_verify) {
                 (_, true) => file.read(bucket, &to, |_| ()).await.is_ok(),
-                (true, _) => bucket.head(&to).await.is_ok_and(|it| it.size == file.bytes),
+                (true, _) => bucket
+                    .head(&to)
+                    .await
+                    .is_ok_and(|object| object.size == file.bytes),
                 _ => is_listed || file.stays_staged && !file.is_reopened,
             };
             if is_intact {
@@ -179,7 +185,7 @@ impl Objects {
             state
                 .files
                 .iter()
-                .filter(|it| it.is_small && !it.is_lost)
+                .filter(|file| file.is_small && !file.is_lost)
                 .map(&copy),
         );
         Ok(stream::iter(copies)
@@ -209,7 +215,7 @@ impl Objects {
                 *lowest = version(partition).min(*lowest);
             }
             needed.insert(snapshot.manifest_list.clone());
-            needed.extend(manifests.listed().map(|it| it.url.clone()));
+            needed.extend(manifests.listed().map(|manifest| manifest.url.clone()));
         }
         if !must_delete {
             return Ok(Some(released.unwrap_or_default()));

@@ -185,11 +185,11 @@ impl RestClient {
         let creates_tables = |all: &Vec<Value>| {
             all.iter()
                 .filter_map(Value::as_str)
-                .any(|it| it.starts_with("POST") && it.contains("/tables"))
+                .any(|endpoint| endpoint.starts_with("POST") && endpoint.contains("/tables"))
         };
         if config["endpoints"]
             .as_array()
-            .is_some_and(|it| !it.is_empty() && !creates_tables(it))
+            .is_some_and(|endpoints| !endpoints.is_empty() && !creates_tables(endpoints))
         {
             return Err(invalid(
                 "it is read-only: its configuration lists no endpoint that changes tables",
@@ -287,7 +287,7 @@ impl RestClient {
             if let CatalogLogin::Cloud(signer) = &self.options.login {
                 let body = request
                     .body()
-                    .and_then(|it| it.as_bytes())
+                    .and_then(|body| body.as_bytes())
                     .unwrap_or_default();
                 let headers = signer
                     .headers(request.method(), request.url().as_str(), body)
@@ -338,15 +338,18 @@ fn check(status: StatusCode, body: Vec<u8>, secrets: &[String]) -> Result<Vec<u8
         "/detail",
     ];
     let message = match json {
-        Value::Object(_) => {
-            Vec::from_iter(places.iter().filter_map(|it| json.pointer(it)?.as_str())).join(": ")
-        }
+        Value::Object(_) => Vec::from_iter(
+            places
+                .iter()
+                .filter_map(|place| json.pointer(place)?.as_str()),
+        )
+        .join(": "),
         _ => String::from_utf8_lossy(&body).trim().to_owned(),
     };
     let message = secrets
         .iter()
-        .filter(|it| it.len() >= MIN_SECRET_BYTES)
-        .fold(message, |text, it| text.replace(it, "[hidden]"));
+        .filter(|secret| secret.len() >= MIN_SECRET_BYTES)
+        .fold(message, |text, secret| text.replace(secret, "[hidden]"));
     let message = message.replace(char::is_control, " ");
     Err(LakeError::Rejected {
         status: status.as_u16(),

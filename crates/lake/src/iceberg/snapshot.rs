@@ -96,17 +96,17 @@ impl<'a> NewSnapshot<'a> {
 
     /// Applies the changes, and returns the new manifests.
     pub(super) fn apply(&mut self, changes: &[Change<'_>]) -> AvroResult<Vec<Object>> {
-        let mut members = Vec::from_iter(changes.iter().flat_map(|it| self.dissolve(it)));
-        members.sort_by_key(|it| (it.is_carried, it.partition));
+        let mut members = Vec::from_iter(changes.iter().flat_map(|change| self.dissolve(change)));
+        members.sort_by_key(|member| (member.is_carried, member.partition));
         let mut members = members.into_iter().peekable();
         let mut objects = Vec::new();
         while let Some(first) = members.next() {
             let mut versions = Versions::from([(first.partition, first.version)]);
             let mut entries = first.entries;
             while self.settings.has_format_3
-                && let Some(next) = members.next_if(|it| {
-                    it.is_carried == first.is_carried
-                        && entries.len() + it.entries.len() <= MAX_SHARED_FILES
+                && let Some(next) = members.next_if(|member| {
+                    member.is_carried == first.is_carried
+                        && entries.len() + member.entries.len() <= MAX_SHARED_FILES
                 })
             {
                 versions.insert(next.partition, next.version);
@@ -126,12 +126,16 @@ impl<'a> NewSnapshot<'a> {
         let group = &change.group;
         let mut members = Vec::new();
         let mut is_stale = change.is_damaged
-            || self.settings.has_format_2 && group.listed.iter().any(|it| it.partitions.is_none());
+            || self.settings.has_format_2
+                && group
+                    .listed
+                    .iter()
+                    .any(|manifest| manifest.partitions.is_none());
         for (&partition, &version) in &group.versions {
             let mut known = change.entries.get(&partition).cloned().unwrap_or_default();
             known
                 .values_mut()
-                .for_each(|it| it.status = Status::Existing);
+                .for_each(|entry| entry.status = Status::Existing);
             let Some(share) = change.shares.get(&partition) else {
                 // A leader registers its partition again if the snapshot lacks it.
                 members.extend((!change.is_damaged).then(|| Member {
@@ -146,7 +150,7 @@ impl<'a> NewSnapshot<'a> {
             // Retired files wait for a snapshot with their version, even if no snapshot had them.
             is_stale |= !share.statistics.is_empty()
                 || share.state.retired.iter().any(|old| old.version > version)
-                || entries.iter().any(|it| it.status != Status::Existing);
+                || entries.iter().any(|entry| entry.status != Status::Existing);
             members.push(Member {
                 partition,
                 version: share.state.version,
@@ -158,13 +162,15 @@ impl<'a> NewSnapshot<'a> {
             return Vec::new();
         }
         self.is_repair |= change.is_damaged;
-        self.groups.0.retain(|it| it.versions != group.versions);
+        self.groups
+            .0
+            .retain(|other| other.versions != group.versions);
         members
     }
 
     fn entries(&mut self, partition: i32, share: &Share<'_>, mut known: Entries) -> Vec<Entry> {
         let mut entries = Vec::new();
-        for file in share.state.files.iter().filter(|it| !it.is_lost) {
+        for file in share.state.files.iter().filter(|file| !file.is_lost) {
             let old = known.remove(&self.locations.data_url(partition, file));
             self.has_conversions |= old.is_none() && file.merges == 0;
             let mut entry = old.unwrap_or_else(|| self.entry(partition, file));
@@ -175,10 +181,10 @@ impl<'a> NewSnapshot<'a> {
                 .unwrap_or(entry.statistics);
             entries.push(entry);
         }
-        entries.extend(known.into_values().map(|it| Entry {
+        entries.extend(known.into_values().map(|entry| Entry {
             status: Status::Deleted,
             snapshot_id: self.id,
-            ..it
+            ..entry
         }));
         entries
     }
@@ -191,7 +197,7 @@ impl<'a> NewSnapshot<'a> {
     ) -> AvroResult<Vec<Object>> {
         let (mixed, daily): (Vec<_>, Vec<_>) = entries
             .into_iter()
-            .partition(|it| it.day == TableFile::MIXED_DAYS);
+            .partition(|entry| entry.day == TableFile::MIXED_DAYS);
         let mut manifests = vec![self.manifest(name, self.table.default_spec_id, &daily)?];
         if let Some(spec_id) = self
             .table
@@ -227,7 +233,7 @@ impl<'a> NewSnapshot<'a> {
     ) -> AvroResult<(Listed, Object)> {
         let table = self.table;
         let is_daily = spec_id == self.table.default_spec_id;
-        let days = || entries.iter().map(|it| it.day);
+        let days = || entries.iter().map(|entry| entry.day);
         let [first, last] =
             [days().min(), days().max()].map(|day| Some(Binary(day?.to_le_bytes().to_vec())));
         let header = [

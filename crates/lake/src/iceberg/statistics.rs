@@ -33,7 +33,7 @@ impl Statistics {
             (1..)
                 .zip(
                     [&index[..], &offset.to_le_bytes(), &micros.to_le_bytes()]
-                        .map(|it| Binary(it.to_vec())),
+                        .map(|bytes| Binary(bytes.to_vec())),
                 )
                 .collect()
         };
@@ -55,38 +55,42 @@ impl Statistics {
             .take(MAX_COLUMNS)
         {
             let Some(id) = Some(column.self_type().get_basic_info())
-                .filter(|it| it.has_id())
-                .map(|it| it.id())
+                .filter(|info| info.has_id())
+                .map(|info| info.id())
             else {
                 continue;
             };
-            let chunks = || footer.row_groups().iter().map(|it| it.column(at));
+            let chunks = || footer.row_groups().iter().map(|group| group.column(at));
             all.sizes
-                .push((id, chunks().map(|it| it.compressed_size()).sum()));
+                .push((id, chunks().map(|chunk| chunk.compressed_size()).sum()));
             if column.max_rep_level() > 0 {
                 continue;
             }
             all.values
-                .push((id, chunks().map(|it| it.num_values()).sum()));
-            all.nulls
-                .extend(chunks().map(nulls).sum::<Option<i64>>().map(|it| (id, it)));
+                .push((id, chunks().map(|chunk| chunk.num_values()).sum()));
+            all.nulls.extend(
+                chunks()
+                    .map(nulls)
+                    .sum::<Option<i64>>()
+                    .map(|count| (id, count)),
+            );
             // One row group without bounds could have any value.
             let bounds: Option<Vec<_>> = chunks()
-                .filter(|it| nulls(it) != Some(it.num_values()))
+                .filter(|chunk| nulls(chunk) != Some(chunk.num_values()))
                 .map(bounds)
                 .collect();
             let bounds = || bounds.iter().flatten().flatten();
             all.lower
-                .extend(bounds().min().map(|it| (id, Binary(it.1.clone()))));
+                .extend(bounds().min().map(|bound| (id, Binary(bound.1.clone()))));
             all.upper
-                .extend(bounds().max().map(|it| (id, Binary(it.1.clone()))));
+                .extend(bounds().max().map(|bound| (id, Binary(bound.1.clone()))));
         }
         all
     }
 
     /// Returns the partition of the file's rows.
     pub(super) fn partition(&self) -> Option<i32> {
-        let (_, Binary(bytes)) = self.lower.iter().find(|it| it.0 == 1)?;
+        let (_, Binary(bytes)) = self.lower.iter().find(|bound| bound.0 == 1)?;
         bytes[..].try_into().ok().map(i32::from_le_bytes)
     }
 
@@ -97,10 +101,10 @@ impl Statistics {
 
 /// Returns `true` if Spark's vectorized reader cannot read the file before Iceberg 1.10.
 pub(super) fn has_delta_encoding(footer: &ParquetMetaData) -> bool {
-    let chunks = footer.row_groups().iter().flat_map(|it| it.columns());
+    let chunks = footer.row_groups().iter().flat_map(|group| group.columns());
     chunks
-        .flat_map(|it| it.encodings())
-        .any(|it| it == Encoding::DELTA_BINARY_PACKED)
+        .flat_map(|chunk| chunk.encodings())
+        .any(|encoding| encoding == Encoding::DELTA_BINARY_PACKED)
 }
 
 fn nulls(chunk: &ColumnChunkMetaData) -> Option<i64> {
@@ -115,8 +119,8 @@ fn bounds(chunk: &ColumnChunkMetaData) -> Option<[Bound; 2]> {
             Stored::Int32(_) => i32::from_le_bytes(bytes.try_into().ok()?).into(),
             Stored::Int64(_) => i64::from_le_bytes(bytes.try_into().ok()?).into(),
             Stored::Double(_) => {
-                let number =
-                    Some(f64::from_le_bytes(bytes.try_into().ok()?)).filter(|it| !it.is_nan())?;
+                let number = Some(f64::from_le_bytes(bytes.try_into().ok()?))
+                    .filter(|number| !number.is_nan())?;
                 let size = i128::from(number.abs().to_bits());
                 if number.is_sign_negative() {
                     -1 - size
@@ -126,8 +130,8 @@ fn bounds(chunk: &ColumnChunkMetaData) -> Option<[Bound; 2]> {
             }
             Stored::FixedLenByteArray(_) => bytes
                 .iter()
-                .fold(-i128::from(bytes.first()? >> 7), |all, it| {
-                    all << 8 | i128::from(*it)
+                .fold(-i128::from(bytes.first()? >> 7), |all, byte| {
+                    all << 8 | i128::from(*byte)
                 }),
             _ => 0,
         };
@@ -169,7 +173,11 @@ mod tests {
             .unwrap();
         let found = Statistics::of_footer(&footer);
         let own = |all: Vec<(i32, Binary)>| {
-            Vec::from_iter(all.into_iter().filter(|it| it.0 > 10).map(|it| it.1.0))
+            Vec::from_iter(
+                all.into_iter()
+                    .filter(|bound| bound.0 > 10)
+                    .map(|bound| bound.1.0),
+            )
         };
         assert_eq!(
             own(found.lower),

@@ -79,15 +79,20 @@ impl Findings {
     /// Forgets the files that have left the table, and the orphans that have joined it.
     pub(super) fn retain(&mut self, state: &TableState) {
         if self.open_files() > 0 {
-            let ids: HashSet<_> = state.files.iter().map(|it| it.id).collect();
+            let ids: HashSet<_> = state.files.iter().map(|file| file.id).collect();
             self.suspects.retain(|id, _| ids.contains(id));
             self.faults.retain(|id, _| ids.contains(id));
         }
         // A late commit or a restored manifest can list an orphan, which would then count as its own duplicate.
         if !self.orphans.is_empty() {
-            let retired = state.retired.iter().map(|it| &it.file);
-            let known: HashSet<_> = state.files.iter().chain(retired).map(|it| it.id).collect();
-            self.orphans.retain(|it| !known.contains(&it.id));
+            let retired = state.retired.iter().map(|retired| &retired.file);
+            let known: HashSet<_> = state
+                .files
+                .iter()
+                .chain(retired)
+                .map(|file| file.id)
+                .collect();
+            self.orphans.retain(|orphan| !known.contains(&orphan.id));
             self.orphans.shrink_to_fit();
         }
     }
@@ -143,7 +148,7 @@ impl Findings {
             .state
             .files
             .iter()
-            .filter_map(|it| Some((it, *self.suspects.get(&it.id)?)));
+            .filter_map(|file| Some((file, *self.suspects.get(&file.id)?)));
         let chosen = Vec::from_iter(suspects.take(MAX_FILES));
         let mut bytes = 0;
         for (file, depth) in chosen {
@@ -156,7 +161,7 @@ impl Findings {
                 (fault, _) => fault,
             };
             self.suspects.remove(&file.id);
-            self.faults.extend(fault.map(|it| (file.id, it)));
+            self.faults.extend(fault.map(|fault| (file.id, fault)));
             bytes += file.bytes * u64::from(depth == Depth::Content);
             if bytes >= turn.input.settings.file_bytes {
                 break;

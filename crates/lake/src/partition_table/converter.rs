@@ -67,7 +67,7 @@ impl Converter {
             ..task(turn, offsets, placement)
         };
         let (files, covered) = self.encode(turn, task, local, log).await?;
-        if files.iter().any(|it| it.0.is_mixed())
+        if files.iter().any(|encoded| encoded.0.is_mixed())
             && !std::mem::replace(&mut self.has_reported_crowding, true)
         {
             tracing::warn!(
@@ -160,7 +160,7 @@ impl Converter {
             return Ok(false);
         }
         let segment = turn.remote.view().segment_for_offset(start).await?;
-        let newest_ms = segment.map_or(turn.now_ms, |it| it.retention_timestamp());
+        let newest_ms = segment.map_or(turn.now_ms, |segment| segment.retention_timestamp());
         let share = (input.stable_end - start) as f64
             / (input.stable_end - input.log_start_offset).max(1) as f64;
         let is_large = retention.bytes >= 0

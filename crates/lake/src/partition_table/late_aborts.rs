@@ -58,17 +58,20 @@ pub(super) struct Filtered {
 impl LateAborts {
     /// Returns the offset that no conversion may pass yet, if there is one.
     pub(super) fn limit(&self, state: &TableState) -> Option<Offset> {
-        Some(done_end(state)).filter(|it| *it != self.checked_end)
+        Some(done_end(state)).filter(|end| *end != self.checked_end)
     }
 
     /// Records that this state has no aborted rows.
     pub(super) fn note_clean(&mut self, state: &TableState) {
-        (self.checked_end, self.search) = (done_end(state), None);
+        self.checked_end = done_end(state);
+        self.search = None;
     }
 
     /// Returns how many of the file's rows may be aborted.
     pub(super) fn most_rows_in(&self, file: &TableFile) -> u64 {
-        self.search.as_ref().map_or(0, |it| it.count_in(file))
+        self.search
+            .as_ref()
+            .map_or(0, |search| search.count_in(file))
     }
 
     /// Returns the number of replaced files, or `None` if there is nothing to do now.
@@ -82,7 +85,11 @@ impl LateAborts {
             return Ok(None);
         };
         let start = turn.input.log_start_offset;
-        let Some(search) = self.search.as_mut().filter(|it| it.unread.end == end) else {
+        let Some(search) = self
+            .search
+            .as_mut()
+            .filter(|search| search.unread.end == end)
+        else {
             return self.begin(turn, end, log).await;
         };
         search.unread.start = search.unread.start.max(start);
@@ -91,8 +98,8 @@ impl LateAborts {
             search.aborted.extend(found);
             return Ok(Some(0));
         }
-        let is_open = |it: &&TableFile| {
-            !it.is_lost && !search.clean.contains(&it.id) && search.count_in(it) > 0
+        let is_open = |file: &&TableFile| {
+            !file.is_lost && !search.clean.contains(&file.id) && search.count_in(file) > 0
         };
         let open = Vec::from_iter(turn.state.files.iter().filter(is_open));
         if open.is_empty() {
@@ -102,7 +109,7 @@ impl LateAborts {
         }
         // A faulty file is found and repaired first.
         let must_wait = turn.input.is_store_full || findings.needs_round(turn.topic.round());
-        match open.into_iter().find(|it| !findings.has(it)) {
+        match open.into_iter().find(|file| !findings.has(file)) {
             Some(file) if !must_wait => {
                 let replaced = search.remove_from(turn, file).await;
                 replaced
@@ -119,15 +126,15 @@ impl LateAborts {
         end: Offset,
         log: &impl Transactions,
     ) -> Result<Option<u64>, LakeError> {
-        let is_in_log = |it: &TableFile| it.last_offset >= turn.input.log_start_offset;
+        let is_in_log = |file: &TableFile| file.last_offset >= turn.input.log_start_offset;
         let spanning = match turn.state.files.iter().any(is_in_log) {
             true if turn.input.stable_end < end => return Ok(None),
             true => list_spanning(turn, log, end).await?,
             false => Vec::new(),
         };
-        self.search = spanning.first().copied().map(|it| Search {
+        self.search = spanning.first().copied().map(|first| Search {
             spanning: Spanning(spanning),
-            unread: it.first_offset..end,
+            unread: first.first_offset..end,
             aborted: Vec::new(),
             clean: HashSet::new(),
         });
@@ -149,11 +156,11 @@ impl Search {
             .state
             .files
             .iter()
-            .filter(|it| it.is_lost && it.bytes > 0 && self.count_in(it) > 0)
+            .filter(|file| file.is_lost && file.bytes > 0 && self.count_in(file) > 0)
         {
             tracing::warn!(
                 file = turn.key(file),
-                first_offset = self.aborted.first().map(|it| it.start),
+                first_offset = self.aborted.first().map(|range| range.start),
                 "a lost file of the table may have rows of an aborted transaction, which can stay if the file is restored"
             );
         }
@@ -204,7 +211,9 @@ impl Filtered {
         let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
         let retain = move || filter::retain(&old, content, keeps);
         let kept = turn.topic.lake.compute(retain).await??;
-        let removed_rows = file.rows.abs_diff(kept.as_ref().map_or(0, |it| it.0.rows));
+        let removed_rows = file
+            .rows
+            .abs_diff(kept.as_ref().map_or(0, |encoded| encoded.0.rows));
         Ok((removed_rows > 0).then_some(Self { kept, removed_rows }))
     }
 
@@ -216,8 +225,8 @@ impl Filtered {
         next: &mut TableState,
     ) -> Result<Option<u64>, LakeError> {
         let staged = turn.stage(Vec::from_iter(self.kept)).await?;
-        let id = staged.first().map(|it| it.id);
-        next.retire(|it| it.id == old.id);
+        let id = staged.first().map(|file| file.id);
+        next.retire(|file| file.id == old.id);
         next.add(staged);
         // Publishing deletes the file, even if nothing replaces it.
         next.is_publishing = true;
@@ -262,17 +271,21 @@ async fn read_aborted(
     let segment = match view.segment_for_offset(unread.start).await {
         Err(error) if error.damaged_key().is_some() => {
             report_unchecked(turn, &error);
-            let ends = view.manifest().sealed.iter().map(|it| it.last_offset + 1);
-            let next = ends.filter(|it| *it > unread.start).min();
-            unread.start = next.map_or(unread.end, |it| it.min(unread.end));
+            let ends = view
+                .manifest()
+                .sealed
+                .iter()
+                .map(|sealed| sealed.last_offset + 1);
+            let next = ends.filter(|end| *end > unread.start).min();
+            unread.start = next.map_or(unread.end, |next| next.min(unread.end));
             return Ok(Vec::new());
         }
         found => found?,
     };
     let end = segment
         .as_ref()
-        .map_or(unread.end, |it| it.next_offset().min(unread.end));
-    if segment.is_some_and(|it| it.is_gap()) {
+        .map_or(unread.end, |segment| segment.next_offset().min(unread.end));
+    if segment.is_some_and(|segment| segment.is_gap()) {
         unread.start = end;
         return Ok(Vec::new());
     }
@@ -301,18 +314,19 @@ fn report_unchecked(turn: &Turn<'_>, error: &TieringError) {
 }
 
 fn done_end(state: &TableState) -> Offset {
-    state.done.last().map_or(0, |it| it.end)
+    state.done.last().map_or(0, |range| range.end)
 }
 
 /// Returns how many of `offsets` are in the ascending `ranges`.
 fn count(ranges: &[Range<Offset>], offsets: Range<Offset>) -> u64 {
-    ranges[ranges.partition_point(|it| it.end <= offsets.start)..]
+    ranges[ranges.partition_point(|range| range.end <= offsets.start)..]
         .iter()
-        .take_while(|it| it.start < offsets.end)
-        .map(|it| {
-            it.end
+        .take_while(|range| range.start < offsets.end)
+        .map(|range| {
+            range
+                .end
                 .min(offsets.end)
-                .abs_diff(it.start.max(offsets.start))
+                .abs_diff(range.start.max(offsets.start))
         })
         .sum()
 }

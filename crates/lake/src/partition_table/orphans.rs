@@ -31,7 +31,7 @@ pub(super) async fn pass_listed_version(turn: &Turn<'_>) -> Result<bool, LakeErr
     // The snapshots of the lost versions may list these files.
     next.retired
         .iter_mut()
-        .for_each(|it| it.version = next.version);
+        .for_each(|retired| retired.version = next.version);
     turn.remote
         .table()
         .commit_after(previous, &next, turn.input.epoch, turn.now_ms)
@@ -46,12 +46,12 @@ pub(super) async fn examine_one(
     orphans: &mut Vec<TableFile>,
 ) -> Result<Option<u64>, LakeError> {
     let has_snapshots = turn.input.released_version < u64::MAX;
-    if has_snapshots && listed_version(turn).is_none_or(|it| it > turn.state.version) {
+    if has_snapshots && listed_version(turn).is_none_or(|version| version > turn.state.version) {
         return Ok(None);
     }
-    let is_done = |it: &TableFile| {
+    let is_done = |file: &TableFile| {
         turn.state
-            .missing(it.first_offset..it.last_offset.saturating_add(1))
+            .missing(file.first_offset..file.last_offset.saturating_add(1))
             .is_empty()
     };
     let Some(at) = orphans.iter().position(is_done) else {
@@ -105,25 +105,30 @@ async fn restore_parts(
     orphan: &TableFile,
     next: &mut TableState,
 ) -> Result<Option<u64>, LakeError> {
-    let is_part = |it: &TableFile| {
-        it.day == orphan.day
-            && it.first_offset <= orphan.last_offset
-            && orphan.first_offset <= it.last_offset
+    let is_part = |file: &TableFile| {
+        file.day == orphan.day
+            && file.first_offset <= orphan.last_offset
+            && orphan.first_offset <= file.last_offset
     };
-    let parts = turn.state.files.iter().filter(|it| is_part(it)).cloned();
-    let merged = parts.reduce(|all, it| TableFile {
-        first_offset: all.first_offset.min(it.first_offset),
-        last_offset: all.last_offset.max(it.last_offset),
-        min_timestamp: all.min_timestamp.min(it.min_timestamp),
-        max_timestamp: all.max_timestamp.max(it.max_timestamp),
-        converted_ms: all.converted_ms.max(it.converted_ms),
-        rows: all.rows + it.rows,
-        is_lost: all.is_lost || it.is_lost,
+    let parts = turn
+        .state
+        .files
+        .iter()
+        .filter(|file| is_part(file))
+        .cloned();
+    let merged = parts.reduce(|all, part| TableFile {
+        first_offset: all.first_offset.min(part.first_offset),
+        last_offset: all.last_offset.max(part.last_offset),
+        min_timestamp: all.min_timestamp.min(part.min_timestamp),
+        max_timestamp: all.max_timestamp.max(part.max_timestamp),
+        converted_ms: all.converted_ms.max(part.converted_ms),
+        rows: all.rows + part.rows,
+        is_lost: all.is_lost || part.is_lost,
         ..all
     });
     let offsets = (orphan.first_offset, orphan.last_offset);
     let Some(mut file) =
-        merged.filter(|it| it.is_lost && (it.first_offset, it.last_offset) == offsets)
+        merged.filter(|file| file.is_lost && (file.first_offset, file.last_offset) == offsets)
     else {
         return Ok(None);
     };
@@ -140,7 +145,8 @@ async fn restore_parts(
     if counted.ok() != Some((rows, rows)) {
         return Ok(None);
     }
-    (file.is_lost, file.is_reopened) = (false, false);
+    file.is_lost = false;
+    file.is_reopened = false;
     file.is_small &= orphan.bytes < turn.input.settings.file_bytes / 2;
     file.crc = crc32c::crc32c(&content);
     next.retire(is_part);
@@ -150,10 +156,10 @@ async fn restore_parts(
 
 /// Returns the number of the orphan's rows, if intact files of the table have them all.
 async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64>, LakeError> {
-    let overlaps = |it: &&TableFile| {
-        !it.is_lost
-            && it.first_offset <= orphan.last_offset
-            && orphan.first_offset <= it.last_offset
+    let overlaps = |file: &&TableFile| {
+        !file.is_lost
+            && file.first_offset <= orphan.last_offset
+            && orphan.first_offset <= file.last_offset
     };
     let others = Vec::from_iter(turn.state.files.iter().filter(overlaps));
     let lake = &turn.topic.lake;
@@ -174,7 +180,8 @@ async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64
         let Ok((found, all)) = lake.compute(move || repeats(ours, theirs)).await? else {
             return Ok(None);
         };
-        (repeated, rows) = (repeated + found, all);
+        repeated += found;
+        rows = all;
     }
     Ok((rows > 0 && repeated == rows).then_some(rows))
 }

@@ -30,15 +30,19 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
         .state
         .files
         .iter()
-        .filter(|it| it.last_offset < turn.input.stable_end.max(turn.repeatable_start()));
+        .filter(|file| file.last_offset < turn.input.stable_end.max(turn.repeatable_start()));
     let mut faulty =
-        Vec::from_iter(ready.filter_map(|it| Some((*findings.faults.get(&it.id)?, it))));
+        Vec::from_iter(ready.filter_map(|file| Some((*findings.faults.get(&file.id)?, file))));
     // The oldest records leave the log first.
-    faulty.sort_by_key(|it| (it.0 as u8, it.1.first_offset));
+    faulty.sort_by_key(|entry| (entry.0 as u8, entry.1.first_offset));
     let &(fault, first) = faulty.first()?;
     let mut bytes = 0;
     let mut files = Vec::new();
-    for (_, file) in faulty.iter().filter(|it| it.0 == fault).take(MAX_FILES) {
+    for (_, file) in faulty
+        .iter()
+        .filter(|entry| entry.0 == fault)
+        .take(MAX_FILES)
+    {
         let is_apart = file.first_offset > first.last_offset.max(turn.repeatable_start());
         if is_apart || bytes >= turn.input.settings.file_bytes {
             break;
@@ -95,24 +99,26 @@ impl<'a> Repair<'a> {
             }
         }
         // A partly compacted file stays lost as a whole, so that an operator can still restore it.
-        let has_compacted =
-            |it: &&TableFile| it.first_offset.max(turn.input.log_start_offset) < turn.cleaned_end;
+        let has_compacted = |file: &&TableFile| {
+            file.first_offset.max(turn.input.log_start_offset) < turn.cleaned_end
+        };
         let wanted = Vec::from_iter(
             from_log
                 .iter()
-                .filter(|it| fault == Fault::Abandoned || !has_compacted(it))
+                .filter(|file| fault == Fault::Abandoned || !has_compacted(file))
                 .cloned(),
         );
         let must_compare = fault == Fault::Outdated && !self.accepts_loss;
         let (mut new, changed) = convert(turn, &wanted, must_compare, converter, log).await?;
         let cleaned_end = turn.remote.view().manifest().cleaned_end();
-        if cleaned_end > turn.cleaned_end && new.iter().any(|it| it.first_offset < cleaned_end) {
+        if cleaned_end > turn.cleaned_end && new.iter().any(|file| file.first_offset < cleaned_end)
+        {
             // Compaction has overtaken the conversion.
             return Err(TieringError::SegmentsChanged.into());
         }
         let mut undecodable = Vec::new();
         for old in &from_log {
-            let parts = new.extract_if(.., |it| replaces(it, old)).collect();
+            let parts = new.extract_if(.., |file| replaces(file, old)).collect();
             if changed.contains(&old.id) {
                 tracing::warn!(
                     file = turn.key(old),
@@ -135,7 +141,7 @@ impl<'a> Repair<'a> {
         let turn = self.turn;
         let topic = &turn.remote.id().topic;
         let partition = turn.partition();
-        let first_offset = files.first().map(|it| it.first_offset);
+        let first_offset = files.first().map(|file| file.first_offset);
         turn.topic
             .lake
             .metrics
@@ -192,7 +198,7 @@ impl<'a> Repair<'a> {
                 return Ok(None);
             }
             Fault::Abandoned => {
-                self.next.retire(|it| it.id == file.id);
+                self.next.retire(|other| other.id == file.id);
                 None
             }
             Fault::OtherColumns => Some(
@@ -224,10 +230,13 @@ impl<'a> Repair<'a> {
         log: &impl Transactions,
     ) -> Result<(), LakeError> {
         let turn = self.turn;
-        let mut rows = old.rows.saturating_sub(new.iter().map(|it| it.rows).sum());
+        let mut rows = old
+            .rows
+            .saturating_sub(new.iter().map(|file| file.rows).sum());
         if rows > 0 && self.are_aborted(fault, old, rows, log).await? {
             // Publishing deletes the file, even if nothing replaces it.
-            (rows, self.next.is_publishing) = (0, true);
+            rows = 0;
+            self.next.is_publishing = true;
         }
         let mut lost = TableFile {
             rows,
@@ -237,9 +246,11 @@ impl<'a> Repair<'a> {
         if rows > 0 && fault == Fault::Outdated {
             return Ok(());
         }
-        if let Some(first_offset) = new.iter().map(|it| it.first_offset).min() {
+        if let Some(first_offset) = new.iter().map(|file| file.first_offset).min() {
             // The old file would now repeat rows, so the entry of its lost part has another name.
-            (lost.id, lost.bytes, lost.is_small) = (strandline_env::random(), 0, false);
+            lost.id = strandline_env::random();
+            lost.bytes = 0;
+            lost.is_small = false;
             lost.last_offset = first_offset
                 .min(turn.repeatable_start())
                 .max(old.first_offset + 1)
@@ -265,11 +276,13 @@ impl<'a> Repair<'a> {
             return Ok(());
         }
         for file in &mut new {
-            (file.converted_ms, file.is_reopened, file.is_lost) = (old.converted_ms, false, false);
+            file.converted_ms = old.converted_ms;
+            file.is_reopened = false;
+            file.is_lost = false;
             file.is_small &= old.is_small;
         }
         self.repaired_files += u64::from(!new.is_empty());
-        self.next.retire(|it| it.id == old.id);
+        self.next.retire(|file| file.id == old.id);
         self.next.files.extend(is_lost.then_some(lost));
         self.next.add(new);
         Ok(())
@@ -285,7 +298,7 @@ impl<'a> Repair<'a> {
     ) -> Result<bool, LakeError> {
         if fault == Fault::Outdated {
             let filtered = Filtered::of(self.turn, old, log).await?;
-            return Ok(filtered.is_some_and(|it| it.removed_rows == rows));
+            return Ok(filtered.is_some_and(|filtered| filtered.removed_rows == rows));
         }
         Ok(old.first_offset >= self.turn.repeatable_start()
             && rows <= self.late_aborts.most_rows_in(old))
@@ -295,8 +308,8 @@ impl<'a> Repair<'a> {
         self.next
             .files
             .iter_mut()
-            .filter(|it| it.id == file.id)
-            .for_each(|it| it.is_lost = is_lost);
+            .filter(|other| other.id == file.id)
+            .for_each(|file| file.is_lost = is_lost);
     }
 }
 
@@ -316,8 +329,8 @@ async fn changes_values(
     // JSON has no schema that could change, so only its undecoded values matter.
     let of_json = undecoded
         .iter()
-        .filter(|it| !registered.contains(&it.0) && range.contains(&it.1));
-    let mut offsets = Vec::from_iter(of_json.map(|it| it.1));
+        .filter(|entry| !registered.contains(&entry.0) && range.contains(&entry.1));
+    let mut offsets = Vec::from_iter(of_json.map(|entry| entry.1));
     if registered.is_empty() && offsets.is_empty() {
         return Ok(false);
     }
@@ -350,8 +363,9 @@ async fn read_copy(turn: &Turn<'_>, file: &TableFile) -> Result<Option<Bytes>, L
         .await
     {
         Err(error) if error.is_not_found() => Ok(None),
-        content => Ok(Some(content?)
-            .filter(|it| (it.len() as u64, crc32c::crc32c(it)) == (file.bytes, file.crc))),
+        content => Ok(Some(content?).filter(|content| {
+            (content.len() as u64, crc32c::crc32c(content)) == (file.bytes, file.crc)
+        })),
     }
 }
 
@@ -367,7 +381,7 @@ async fn convert(
     let mut open = Vec::from_iter(
         files
             .iter()
-            .filter(|it| it.last_offset >= turn.repeatable_start())
+            .filter(|file| file.last_offset >= turn.repeatable_start())
             .cloned(),
     );
     let mut staged = Vec::new();
@@ -375,21 +389,25 @@ async fn convert(
     while !open.is_empty() {
         // A conversion would join two files of one day.
         let mut days = HashSet::new();
-        let files = Vec::from_iter(open.extract_if(.., |it| days.insert(it.day)));
+        let files = Vec::from_iter(open.extract_if(.., |file| days.insert(file.day)));
         let mut start = files
             .iter()
-            .map(|it| it.first_offset)
+            .map(|file| file.first_offset)
             .min()
             .unwrap_or(0)
             .max(turn.repeatable_start());
-        let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
+        let end = files
+            .iter()
+            .map(|file| file.last_offset + 1)
+            .max()
+            .unwrap_or(0);
         let placement = Placement::Again {
             files: files.clone(),
             mixed: turn
                 .state
                 .files
                 .iter()
-                .filter(|it| it.is_mixed())
+                .filter(|file| file.is_mixed())
                 .cloned()
                 .collect(),
         };
@@ -399,7 +417,7 @@ async fn convert(
                 .await?;
             for new in &encoded {
                 if must_compare
-                    && let Some(old) = files.iter().find(|it| replaces(&new.0, it))
+                    && let Some(old) = files.iter().find(|file| replaces(&new.0, file))
                     && changes_values(turn, old, new, &covered.undecoded).await?
                 {
                     changed.insert(old.id);

@@ -10,7 +10,7 @@ pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
         .input
         .missed_changes(&turn.state, turn.cleaned_end, turn.now_ms);
     let mut next = turn.state.successor();
-    let offsets = missed.as_ref().map(|it| it.rows);
+    let offsets = missed.as_ref().map(|file| file.rows);
     add_lost(&mut next, missed);
     commit(turn, next).await?;
     if let Some(offsets) = offsets {
@@ -57,7 +57,7 @@ fn add_lost(next: &mut TableState, missed: Option<TableFile>) {
     let Some(mut entry) = missed else {
         return;
     };
-    if let Some(earlier) = next.files.pop_if(|it| it.day == entry.day) {
+    if let Some(earlier) = next.files.pop_if(|file| file.day == entry.day) {
         entry.first_offset = entry.first_offset.min(earlier.first_offset);
         entry.last_offset = entry.last_offset.max(earlier.last_offset);
         entry.rows += earlier.rows;

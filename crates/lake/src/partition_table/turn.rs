@@ -84,8 +84,13 @@ impl<'a> Turn<'a> {
     ) -> Result<Vec<TableFile>, LakeError> {
         files
             .iter_mut()
-            .for_each(|(it, _)| it.stays_staged = may_stay && it.is_small);
-        if files.iter().map(|it| it.1.len() as u64).sum::<u64>() <= LIGHT_BYTES {
+            .for_each(|(file, _)| file.stays_staged = may_stay && file.is_small);
+        if files
+            .iter()
+            .map(|encoded| encoded.1.len() as u64)
+            .sum::<u64>()
+            <= LIGHT_BYTES
+        {
             *self.permit.lock() = None;
         }
         let puts = Vec::from_iter(files.into_iter().map(|(file, content)| {
@@ -100,7 +105,7 @@ impl<'a> Turn<'a> {
         let written = &self.topic.lake.metrics.written_bytes;
         written
             .get_or_create(&self.label)
-            .inc_by(staged.iter().map(|it| it.bytes).sum());
+            .inc_by(staged.iter().map(|file| file.bytes).sum());
         Ok(staged)
     }
 

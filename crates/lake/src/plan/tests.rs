@@ -171,7 +171,9 @@ fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
     two_days.files[8].day = 1;
     assert_eq!(step(&two_days, 0), None);
     for file in &mut state.files[1..] {
-        (file.is_small, file.is_reopened, file.version) = (true, true, 5);
+        file.is_small = true;
+        file.is_reopened = true;
+        file.version = 5;
     }
     assert_eq!(step(&state, 4), None);
     let parts = 1..9;
@@ -188,7 +190,8 @@ fn long_outage_of_the_catalogue_keeps_the_oldest_and_newest_retired_files_and_st
     };
     let mut state = state_with(&vec![(1, 0); 60_000]).successor();
     for (id, file) in (0..).zip(&mut state.files) {
-        (file.id, file.version) = (id, id);
+        file.id = id;
+        file.version = id;
     }
     state.retire(|_| true);
     assert!(input.placement(&state, 0).is_ok());

@@ -25,10 +25,10 @@ fn cut(kind: &DataType, rank: usize) -> Option<DataType> {
             let mut kept = Vec::from_iter(
                 fields
                     .iter()
-                    .filter_map(|it| up_to(it, rank.checked_sub(1)?)),
+                    .filter_map(|field| up_to(field, rank.checked_sub(1)?)),
             );
-            kept.sort_by_cached_key(|it| it.kind.columns());
-            DataType::Struct(Some(kept).filter(|it| !it.is_empty())?)
+            kept.sort_by_cached_key(|field| field.kind.columns());
+            DataType::Struct(Some(kept).filter(|fields| !fields.is_empty())?)
         }
     })
 }

@@ -88,7 +88,7 @@ pub(crate) fn next(
     let (mut columns, mut growth) = begin();
     requests
         .iter()
-        .for_each(|it| growth.fulfil(&mut columns, it, &it.field));
+        .for_each(|request| growth.fulfil(&mut columns, request, &request.field));
     if growth.is_short && schema.leaves() < MAX_COLUMNS {
         (columns, growth) = begin();
         growth.fulfil_by_breadth(&mut columns, requests);
@@ -106,10 +106,10 @@ fn parts_of(columns: &mut Vec<Column>, parent: i32) -> Option<&mut Vec<Column>> 
     if parent == 0 {
         return Some(columns);
     }
-    columns.iter_mut().find_map(|it| {
+    columns.iter_mut().find_map(|column| {
         parts_of(
-            &mut it.parts,
-            if (it.id, it.kind) == (parent, Kind::Struct) {
+            &mut column.parts,
+            if (column.id, column.kind) == (parent, Kind::Struct) {
                 0
             } else {
                 parent
@@ -134,14 +134,12 @@ impl Growth {
             if rank == breadth_first::OLD_ROW {
                 self.limit -= SPARE_COLUMNS;
             }
-            let mut parts = Vec::from_iter(
-                requests
-                    .iter()
-                    .filter_map(|it| Some((it, breadth_first::up_to(&it.field, rank)?))),
-            );
-            let count = parts.iter().map(|it| it.1.kind.columns()).sum();
+            let mut parts = Vec::from_iter(requests.iter().filter_map(|request| {
+                Some((request, breadth_first::up_to(&request.field, rank)?))
+            }));
+            let count = parts.iter().map(|part| part.1.kind.columns()).sum();
             if std::mem::replace(&mut wanted, count) < count {
-                parts.sort_by_cached_key(|it| it.1.kind.columns());
+                parts.sort_by_cached_key(|part| part.1.kind.columns());
                 parts
                     .iter()
                     .for_each(|(request, part)| self.fulfil(columns, request, part));
@@ -156,12 +154,12 @@ impl Growth {
         };
         let mut known = siblings
             .iter_mut()
-            .filter(|it| (it.role, &it.field) == (request.role, &field.name));
+            .filter(|column| (column.role, &column.field) == (request.role, &field.name));
         let is_wanted = match request.cause {
             Cause::FirstValue => known.next().is_none(),
             Cause::Values => self.has_format_2 || known.next().is_none(),
             Cause::Declared => self.has_format_2,
-            Cause::Distinct => return known.for_each(|it| it.is_distinct = true),
+            Cause::Distinct => return known.for_each(|column| column.is_distinct = true),
         };
         if is_wanted {
             self.provide(
@@ -182,8 +180,9 @@ impl Growth {
     ) {
         let mut known = siblings
             .iter_mut()
-            .filter(|it| (it.role, &it.field) == (role, &field.name));
-        if field.name.len() > MAX_NAME_BYTES || known.any(|it| self.widen(it, &field.kind)) {
+            .filter(|column| (column.role, &column.field) == (role, &field.name));
+        if field.name.len() > MAX_NAME_BYTES || known.any(|column| self.widen(column, &field.kind))
+        {
             return;
         }
         // A full table must still say why a value does not fit.
@@ -196,12 +195,12 @@ impl Growth {
                 .then(|| self.column(Kind::Scalar(Scalar::Json), Vec::new())),
             _ => self.build(&field.kind),
         };
-        siblings.extend(column.map(|it| Column {
+        siblings.extend(column.map(|column| Column {
             field: field.name.clone(),
             aliases: field.aliases.clone(),
             role,
             is_declared,
-            ..it
+            ..column
         }));
     }
 
@@ -212,11 +211,11 @@ impl Growth {
             (Kind::List, DataType::List(inner)) | (Kind::Map, DataType::Map(inner)) => column
                 .parts
                 .last_mut()
-                .is_some_and(|it| self.widen(it, inner)),
+                .is_some_and(|part| self.widen(part, inner)),
             (Kind::Struct, DataType::Struct(fields)) => {
                 fields
                     .iter()
-                    .for_each(|it| self.provide(&mut column.parts, Role::Field, it, true));
+                    .for_each(|field| self.provide(&mut column.parts, Role::Field, field, true));
                 true
             }
             _ => false,
@@ -251,8 +250,8 @@ impl Growth {
                 let mut parts = Vec::new();
                 fields
                     .iter()
-                    .for_each(|it| self.provide(&mut parts, Role::Field, it, true));
-                (Kind::Struct, Some(parts).filter(|it| !it.is_empty())?)
+                    .for_each(|field| self.provide(&mut parts, Role::Field, field, true));
+                (Kind::Struct, Some(parts).filter(|parts| !parts.is_empty())?)
             }
         };
         Some(self.column(kind, parts))

@@ -39,13 +39,16 @@ const ROLES: [(Role, &str); 5] = [
 
 /// Names the columns that have no name. Declared ones choose first, and the order of the fields in a record has no influence.
 pub(super) fn assign(columns: &mut [Column], is_top: bool) {
-    let mut taken: HashSet<_> = columns.iter().map(|it| it.name.to_lowercase()).collect();
+    let mut taken: HashSet<_> = columns
+        .iter()
+        .map(|column| column.name.to_lowercase())
+        .collect();
     taken.extend(
         FIXED
             .iter()
             .chain(&METADATA)
             .filter(|_| is_top)
-            .map(|it| (*it).to_owned()),
+            .map(|name| (*name).to_owned()),
     );
     let mut new = Vec::from_iter((0..columns.len()).filter(|at| columns[*at].name.is_empty()));
     new.sort_by_cached_key(|at| {
@@ -59,9 +62,9 @@ pub(super) fn assign(columns: &mut [Column], is_top: bool) {
         let column = &columns[at];
         let first = columns
             .iter()
-            .filter(|it| !it.name.is_empty())
-            .find(|it| (it.role, &it.field) == (column.role, &column.field));
-        let base = match (first, ROLES.iter().find(|it| it.0 == column.role)) {
+            .filter(|other| !other.name.is_empty())
+            .find(|other| (other.role, &other.field) == (column.role, &column.field));
+        let base = match (first, ROLES.iter().find(|entry| entry.0 == column.role)) {
             (Some(first), _) => format!(
                 "{}_{}",
                 first.name,
@@ -78,17 +81,17 @@ pub(super) fn assign(columns: &mut [Column], is_top: bool) {
             is_top
                 && ROLES
                     .iter()
-                    .any(|it| it.0 != column.role && it.1.eq_ignore_ascii_case(name))
+                    .any(|entry| entry.0 != column.role && entry.1.eq_ignore_ascii_case(name))
         };
         let numbered = (2..).map(|number| format!("value_{base}_{number}"));
         let mut names = [base.clone(), format!("value_{base}")]
             .into_iter()
             .chain(numbered);
         columns[at].name = names
-            .find(|it| !is_of_other_role(it) && taken.insert(it.to_lowercase()))
+            .find(|name| !is_of_other_role(name) && taken.insert(name.to_lowercase()))
             .unwrap_or_default();
     }
-    for column in columns.iter_mut().filter(|it| !it.parts.is_empty()) {
+    for column in columns.iter_mut().filter(|column| !column.parts.is_empty()) {
         assign(&mut column.parts, false);
     }
 }

@@ -59,13 +59,13 @@ pub(crate) fn schema_of(file: &FileMetaData) -> Result<Schema, ParquetError> {
         .key_value_metadata()
         .into_iter()
         .flatten()
-        .find(|it| it.key == SCHEMA_KEY);
-    let schema = match stored.and_then(|it| it.value.as_ref()) {
+        .find(|entry| entry.key == SCHEMA_KEY);
+    let schema = match stored.and_then(|entry| entry.value.as_ref()) {
         Some(text) => Schema::decode(text.as_bytes()),
         None => Some(guess(file.schema_descr())),
     };
     let schema =
-        schema.filter(|it| FIXED_LEAVES + it.leaves() == file.schema_descr().num_columns());
+        schema.filter(|schema| FIXED_LEAVES + schema.leaves() == file.schema_descr().num_columns());
     schema.ok_or_else(|| ParquetError::General("the file's schema is invalid".into()))
 }
 
@@ -78,7 +78,7 @@ fn guess(file: &SchemaDescriptor) -> Schema {
                 let renamed = leaf
                     .name()
                     .strip_prefix("value_")
-                    .filter(|it| FIXED.contains(&&*it.to_lowercase()));
+                    .filter(|name| FIXED.contains(&&*name.to_lowercase()));
                 let scalar = match leaf.physical_type() {
                     Physical::BOOLEAN => Scalar::Boolean,
                     Physical::INT64 => Scalar::Long,
@@ -154,7 +154,7 @@ fn group(
         .with_id(Some(id))
         .with_repetition(repetition);
     group
-        .with_logical_type(repeated.map(|it| it.1))
+        .with_logical_type(repeated.map(|repeated| repeated.1))
         .with_fields(parts)
         .build()
         .map(Arc::new)

@@ -22,16 +22,16 @@ pub(crate) async fn newest(bucket: &Bucket, keys: &TableKeys) -> Result<(Schema,
             .key
             .rsplit('/')
             .next()
-            .and_then(|it| it.strip_suffix(".json"));
+            .and_then(|name| name.strip_suffix(".json"));
         let Some(number) = name
-            .and_then(|it| it.parse().ok())
-            .filter(|it| key(keys, *it) == object.key)
+            .and_then(|name| name.parse().ok())
+            .filter(|number| key(keys, *number) == object.key)
         else {
             continue;
         };
         last_number = last_number.max(number);
         if let Some(schema) =
-            Schema::decode(&bucket.get(&object.key).await?).filter(|it| it.number == number)
+            Schema::decode(&bucket.get(&object.key).await?).filter(|schema| schema.number == number)
         {
             return Ok((schema, last_number));
         }

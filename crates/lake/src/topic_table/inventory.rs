@@ -40,12 +40,12 @@ impl Inventory {
         let mut all = Self::default();
         list(bucket, keys, |object| {
             match TableKeys::parse_data(&object.key) {
-                Some((partition, it)) => all.files.push(Entry {
+                Some((partition, file)) => all.files.push(Entry {
                     partition,
-                    id: it.id,
+                    id: file.id,
                     bytes: object.size,
-                    day: it.day,
-                    offsets: (it.first_offset, it.last_offset),
+                    day: file.day,
+                    offsets: (file.first_offset, file.last_offset),
                 }),
                 None if object.key.ends_with(".parquet") => {
                     all.foreign = (all.foreign.0 + 1, Some(object.key))
@@ -62,22 +62,24 @@ impl Inventory {
     pub(crate) fn has(&self, partition: i32, file: &TableFile) -> bool {
         let wanted = (partition, file.id, file.bytes);
         self.files
-            .binary_search_by_key(&wanted, |it| (it.partition, it.id, it.bytes))
+            .binary_search_by_key(&wanted, |entry| (entry.partition, entry.id, entry.bytes))
             .is_ok()
     }
 
     /// Returns what the names and sizes say of a partition's files.
     pub(crate) fn files(&self, partition: i32) -> impl Iterator<Item = TableFile> {
-        let start = self.files.partition_point(|it| it.partition < partition);
+        let start = self
+            .files
+            .partition_point(|entry| entry.partition < partition);
         let entries = self.files[start..]
             .iter()
-            .take_while(move |it| it.partition == partition);
-        entries.map(|it| TableFile {
-            id: it.id,
-            bytes: it.bytes,
-            day: it.day,
-            first_offset: it.offsets.0,
-            last_offset: it.offsets.1,
+            .take_while(move |entry| entry.partition == partition);
+        entries.map(|entry| TableFile {
+            id: entry.id,
+            bytes: entry.bytes,
+            day: entry.day,
+            first_offset: entry.offsets.0,
+            last_offset: entry.offsets.1,
             ..TableFile::default()
         })
     }
@@ -106,7 +108,7 @@ impl Newest {
             if newest
                 .by_offset
                 .get(&partition)
-                .is_none_or(|it| it.0 < offset)
+                .is_none_or(|known| known.0 < offset)
             {
                 newest.by_offset.insert(partition, (offset, listed.clone()));
             }
@@ -130,7 +132,7 @@ impl Newest {
         } else {
             SAMPLE_FILES
         };
-        let last = BTreeSet::from_iter(self.by_offset.values().map(|it| &it.1));
+        let last = BTreeSet::from_iter(self.by_offset.values().map(|newest| &newest.1));
         let chosen = BTreeSet::from_iter(
             last.into_iter()
                 .take(count)
@@ -144,7 +146,7 @@ impl Newest {
         let mut reads = stream::iter(reads).buffered(PARALLEL_READS);
         let mut schemas = Vec::<Schema>::new();
         while let Some(found) = reads.try_next().await? {
-            let found = found.filter(|found| schemas.iter().all(|it| !it.extends(found)));
+            let found = found.filter(|found| schemas.iter().all(|known| !known.extends(found)));
             schemas.extend(found);
         }
         Ok(schemas)

@@ -26,11 +26,9 @@ impl Default for Rounds {
 impl Rounds {
     pub(super) fn advance(&mut self, now_ms: i64, interval_ms: i64) {
         if now_ms - *self.began_ms.get_or_insert(now_ms) >= self.pause_ms.min(interval_ms) {
-            (self.number, self.began_ms, self.pause_ms) = (
-                self.number + 1,
-                Some(now_ms),
-                self.pause_ms.saturating_mul(2),
-            );
+            self.number += 1;
+            self.began_ms = Some(now_ms);
+            self.pause_ms = self.pause_ms.saturating_mul(2);
         }
     }
 

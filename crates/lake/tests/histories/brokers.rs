@@ -33,7 +33,7 @@ fn advance(states: &mut States, partition: i32) {
     } else {
         0
     };
-    next.retire(|it| it.id + 3 == id);
+    next.retire(|file| file.id + 3 == id);
     next.add(vec![TableFile {
         id,
         day,
@@ -49,7 +49,7 @@ fn assert_files(world: &World, leader: &Leader, states: &States) {
     let mut expected = Vec::from_iter(
         states
             .iter()
-            .flat_map(|(at, state)| state.files.iter().map(|it| keys.data(*at, it))),
+            .flat_map(|(at, state)| state.files.iter().map(|file| keys.data(*at, file))),
     );
     let mut found = world.catalog.manifests().concat();
     expected.sort();
@@ -66,7 +66,7 @@ async fn broker_with_many_partitions_commits_between_the_commits_of_a_busy_one()
         let mut many = States::new();
         let mut one = States::new();
         let settings = settings(has_format_3);
-        (1..=300).for_each(|it| advance(&mut many, it));
+        (1..=300).for_each(|partition| advance(&mut many, partition));
         small.update(&one, settings, |_| false, 0).await.unwrap();
         let busy = async {
             for _ in 0..20 {
@@ -109,8 +109,10 @@ async fn shared_manifests_keep_all_files_through_leader_changes_and_losses() {
                 .store
                 .keys("shared")
                 .iter()
-                .for_each(|it| world.store.tamper(it, None));
-            brokers.iter_mut().for_each(|it| it.0.request_repair(false));
+                .for_each(|key| world.store.tamper(key, None));
+            brokers
+                .iter_mut()
+                .for_each(|broker| broker.0.request_repair(false));
         }
         for _ in 0..=u8::from(is_lost) {
             futures::future::join_all(brokers.iter_mut().map(async |(table, states)| {

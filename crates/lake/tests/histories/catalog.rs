@@ -109,7 +109,7 @@ impl ChaoticCatalog {
             files_in(&read(url))
                 .unwrap()
                 .iter()
-                .map(|it| it.replace(BUCKET_URL, ""))
+                .map(|file| file.replace(BUCKET_URL, ""))
                 .collect()
         };
         manifests_in(&list).unwrap().iter().map(keys).collect()
@@ -247,7 +247,7 @@ impl Table {
     fn span_with_aborts(&self, key: &str) -> Option<RangeInclusive<Offset>> {
         let mut parts = key.strip_suffix(".parquet")?.rsplit('-').skip(1);
         let [last, first] = [(); 2].map(|()| parts.next().unwrap().parse().unwrap());
-        Some(first..=last).filter(|span| self.aborted.iter().any(|it| span.contains(it)))
+        Some(first..=last).filter(|span| self.aborted.iter().any(|offset| span.contains(offset)))
     }
 
     /// Checks a new snapshot, and remembers what it needs.

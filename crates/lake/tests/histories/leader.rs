@@ -181,8 +181,10 @@ impl Leader {
     pub(crate) async fn start(world: &Arc<World>, epoch: i32) -> Self {
         let bucket = Arc::clone(&world.bucket);
         let mut options = RemoteTierOptions::new(bucket, "c", BrokerId(epoch), "/nowhere".into());
-        (options.cache_memory_bytes, options.delete_grace_ms) = (0, 0);
-        (options.keep_manifests, options.manifest_grace) = (2, Duration::ZERO);
+        options.cache_memory_bytes = 0;
+        options.delete_grace_ms = 0;
+        options.keep_manifests = 2;
+        options.manifest_grace = Duration::ZERO;
         let tier = RemoteTier::open(options, &mut Registry::default()).unwrap();
         let id = RemotePartitionId {
             topic_id: TopicId(Uuid::from_u128(7)),

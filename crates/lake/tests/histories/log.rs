@@ -110,10 +110,12 @@ impl Log {
 
     /// Continues at `end`, and aborts the transactions that are open there. Returns their offsets.
     pub(crate) fn rewind(&mut self, end: Offset) -> Vec<Offset> {
-        self.batches.retain(|it| it.header().base_offset < end);
+        self.batches
+            .retain(|batch| batch.header().base_offset < end);
         self.records.retain(|offset, _| *offset < end);
-        self.aborted.retain(|it| it.1 < end);
-        (self.end, self.open) = (end, HashMap::new());
+        self.aborted.retain(|abort| abort.1 < end);
+        self.end = end;
+        self.open = HashMap::new();
         for header in self.batches.iter().map(Batch::header) {
             if header.attributes.is_control() {
                 self.open.remove(&header.producer_id);
@@ -140,8 +142,11 @@ impl Log {
     pub(crate) fn segment(&self, from: Offset) -> Option<MemorySegment> {
         let stable = self.open.values().map(|offsets| offsets[0]).min();
         let mut offsets = from..stable.unwrap_or(self.end);
-        let mut ends = self.batches.iter().map(|it| it.header().next_offset());
-        if let Some(end) = ends.find(|it| self.has_tiny_segments && *it > from) {
+        let mut ends = self
+            .batches
+            .iter()
+            .map(|batch| batch.header().next_offset());
+        if let Some(end) = ends.find(|end| self.has_tiny_segments && *end > from) {
             offsets.end = offsets.end.min(end);
         }
         let batches = self.batches.iter();

@@ -98,7 +98,7 @@ async fn aborted_rows_of_a_missing_file_do_not_count_as_lost() {
     }
     leader.finish().await;
     let files = leader.remote.table().state().unwrap().unwrap().files;
-    assert!(files.iter().all(|it| !it.is_lost));
+    assert!(files.iter().all(|file| !file.is_lost));
     assert_eq!(world.store.rows(), world.log.lock().committed(true));
 }
 
@@ -109,7 +109,7 @@ async fn lost_segment_does_not_stop_the_table_and_a_rewrite_completes_the_remova
     let objects = world.bucket.list("", None).await.unwrap();
     let segment = objects
         .iter()
-        .find(|it| it.key.contains("/3/00000000000000000000-"));
+        .find(|object| object.key.contains("/3/00000000000000000000-"));
     let key = &segment.unwrap().key;
     let content = world.store.peek(key);
     world.store.tamper(key, None);
@@ -146,7 +146,10 @@ async fn lost_list_of_segments_does_not_stop_the_table() {
     let leader = rebuild(&world).await;
     let before = world.store.rows().len();
     let objects = world.bucket.list("", None).await.unwrap();
-    for list in objects.iter().filter(|it| it.key.contains("/sealed/")) {
+    for list in objects
+        .iter()
+        .filter(|object| object.key.contains("/sealed/"))
+    {
         world.store.tamper(&list.key, None);
     }
     assert!(!leader.remote.view().manifest().sealed.is_empty());
@@ -171,7 +174,7 @@ async fn lost_file_returns_without_its_aborted_rows() {
     leader.lose_disks();
     world.catalog.table.lock().is_tampered = true;
     let mut next = leader.remote.table().state().unwrap().unwrap().successor();
-    next.files.iter_mut().for_each(|it| it.is_lost = true);
+    next.files.iter_mut().for_each(|file| file.is_lost = true);
     leader.remote.table().commit(&next, 1, 0).await.unwrap();
     leader.finish().await;
     let committed = world.log.lock().committed(true);

@@ -108,7 +108,7 @@ async fn history(seed: u64) -> usize {
                 let share = [0.3, 1.0][rng.random_range(0..2)];
                 keys.iter()
                     .filter(|_| rng.random_bool(share))
-                    .for_each(|it| store.tamper(it, None));
+                    .for_each(|key| store.tamper(key, None));
             }
             _ => {}
         }

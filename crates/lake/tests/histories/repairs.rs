@@ -33,11 +33,9 @@ async fn filled() -> (Arc<World>, Leader) {
     world.catalog.table.lock().is_tampered = true;
     {
         let mut settings = world.settings.lock();
-        (
-            settings.decoding.value,
-            settings.retention_ms,
-            settings.merge_delay_ms,
-        ) = (ValueFormat::Json, Some(-1), 0);
+        settings.decoding.value = ValueFormat::Json;
+        settings.retention_ms = Some(-1);
+        settings.merge_delay_ms = 0;
     }
     let mut rng = StdRng::seed_from_u64(1);
     (0..45).for_each(|_| world.log.lock().append(&mut rng));
@@ -84,11 +82,11 @@ async fn rewrite_keeps_the_files_that_have_outlived_a_record() {
     let before = files(&leader);
     leader.finish_with(REWRITE).await;
     assert_rows_from(&world, 0);
-    assert!(before.iter().any(|it| it.first_offset >= 150));
+    assert!(before.iter().any(|file| file.first_offset >= 150));
     assert!(
         before
             .iter()
-            .all(|it| files(&leader).contains(it) == (it.first_offset < 150))
+            .all(|file| files(&leader).contains(file) == (file.first_offset < 150))
     );
 }
 
@@ -104,15 +102,15 @@ async fn rows_that_cannot_return_are_counted_and_a_restored_file_is_taken_back()
         .store
         .keys("/data/")
         .iter()
-        .for_each(|it| world.store.tamper(it, None));
+        .for_each(|key| world.store.tamper(key, None));
     world.store.tamper(&key, Some(backup.slice(1..)));
     leader.finish().await;
     assert_rows_from(&world, 150);
     let lost = || {
         files(&leader)
             .iter()
-            .filter(|it| it.is_lost)
-            .map(|it| it.rows)
+            .filter(|file| file.is_lost)
+            .map(|file| file.rows)
             .sum::<u64>()
     };
     assert_eq!(lost(), gone);
@@ -142,7 +140,7 @@ async fn files_that_contradict_the_schema_get_its_ids_without_the_log() {
     let (world, leader) = filled().await;
     leader.delete_below(150).await;
     let keys = world.store.keys("/schema/");
-    keys.iter().for_each(|it| world.store.tamper(it, None));
+    keys.iter().for_each(|key| world.store.tamper(key, None));
     world.store.tamper(
         &keys[0],
         Some(r#"{"number":1,"columns":[{"name":"f1","field":"f1","type":"double"}]}"#.into()),
@@ -150,7 +148,7 @@ async fn files_that_contradict_the_schema_get_its_ids_without_the_log() {
     let before = files(&leader);
     leader.finish().await;
     assert_rows_from(&world, 0);
-    assert!(before.iter().all(|it| !files(&leader).contains(it)));
+    assert!(before.iter().all(|file| !files(&leader).contains(file)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -214,17 +212,17 @@ async fn an_unlisted_merge_waits_for_room_in_the_store_and_then_returns_its_rows
     world.store.tamper(&earlier, content);
 
     let merged = world.store.keys("/data/");
-    let contents = Vec::from_iter(merged.iter().map(|it| world.store.peek(it)));
+    let contents = Vec::from_iter(merged.iter().map(|key| world.store.peek(key)));
     let leader = Leader::start(&world, 1).await;
     let check = async |is_store_full| {
         *world.is_store_full.lock() = is_store_full;
         leader.finish_with(CHECK).await;
-        files(&leader).iter().any(|it| it.is_lost)
+        files(&leader).iter().any(|file| file.is_lost)
     };
     assert!(!check(true).await);
     assert_eq!(world.store.keys("/data/"), merged);
     // Without the merged files, the table gives their parts up.
-    merged.iter().for_each(|it| world.store.tamper(it, None));
+    merged.iter().for_each(|key| world.store.tamper(key, None));
     assert!(check(false).await);
     for (key, content) in merged.iter().zip(contents) {
         world.store.tamper(key, content);

@@ -109,9 +109,9 @@ impl ChaoticStore {
             .0
             .objects
             .list(Some(&"tables".into()))
-            .map(|it| it.unwrap().location.to_string());
+            .map(|object| object.unwrap().location.to_string());
         let mut keys: Vec<_> = listed.collect().now_or_never().unwrap();
-        keys.retain(|it| it.contains(part));
+        keys.retain(|key| key.contains(part));
         keys
     }
 

@@ -125,7 +125,8 @@ impl Refill {
         // The log has applied these tombstones, and may have dropped their markers.
         let tombstones_from = self.log.removed_end.min(self.log.cleaned_to);
         let compacted = if header.attributes.is_control() {
-            let is_abort = EndTransactionMarker::of_batch(&batch)?.is_some_and(|it| !it.committed);
+            let is_abort =
+                EndTransactionMarker::of_batch(&batch)?.is_some_and(|marker| !marker.committed);
             match is_abort && !self.log.abort_markers.contains(&last) {
                 true => Compacted::Nothing,
                 false => Compacted::Unchanged,
@@ -133,7 +134,7 @@ impl Refill {
         } else {
             DecompressedBatch::new(batch.clone(), MAX_DECOMPRESSED_BYTES)?.compact(
                 |record| {
-                    record.key.and_then(|it| *self.newest.get(it)?) == Some(record.offset)
+                    record.key.and_then(|key| *self.newest.get(key)?) == Some(record.offset)
                         && (record.has_value || record.offset >= tombstones_from)
                 },
                 None,

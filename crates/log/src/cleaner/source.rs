@@ -50,7 +50,9 @@ impl SegmentSource {
 
     /// Continues with these bytes of the file.
     pub(crate) fn select(&mut self, bytes: Range<u64>) {
-        (self.position, self.size, self.buffer) = (bytes.start, bytes.end, Bytes::new());
+        self.position = bytes.start;
+        self.size = bytes.end;
+        self.buffer = Bytes::new();
     }
 
     /// Returns the next batch and the number of bytes that this call read from the file. Fails on a

@@ -22,23 +22,25 @@ pub fn refill_for(log: &Log, corrupt: &CorruptRange) -> Result<Option<Refill>, L
         .compaction()
         .cleaner_view()
         .filter(|_| log.compaction().cleanings().is_some());
-    let Some(facts) = facts.filter(|it| corrupt.damage.to <= it.active_base) else {
+    let Some(facts) = facts.filter(|facts| corrupt.damage.to <= facts.active_base) else {
         return Ok(None);
     };
     let cleaned_to = facts.cleaned_to.unwrap_or(0);
     let producers = log.compaction().producer_positions().into_values();
     let kept = producers
-        .filter_map(|it| it.last_offset)
+        .filter_map(|producer| producer.last_offset)
         .chain([cleaned_to - 1]);
     let compaction = Compaction {
         cleaned_to,
         removed_end: log.compaction().tombstones().removed_end(),
-        kept_batches: kept.filter(|it| corrupt.offsets().contains(it)).collect(),
+        kept_batches: kept
+            .filter(|offset| corrupt.offsets().contains(offset))
+            .collect(),
         abort_markers: log
             .aborts()
             .aborts_in(corrupt)?
             .iter()
-            .map(|it| it.last_offset)
+            .map(|aborted| aborted.last_offset)
             .collect(),
     };
     Ok(Some(Refill::new(corrupt.clone(), compaction)))
@@ -50,7 +52,7 @@ pub fn splice(log: &Log, refills: &[Refill]) -> Result<Vec<CorruptRange>, LogErr
     let Some(_only_writer) = log.compaction().try_lock_rewrites() else {
         return Ok(Vec::new());
     };
-    let end = refills.iter().map(|it| it.corrupt.damage.to).max();
+    let end = refills.iter().map(|refill| refill.corrupt.damage.to).max();
     let folder = log.local.use_folder()?;
     let mut repaired = Vec::new();
     log.local.dir().check_space()?;
@@ -58,13 +60,14 @@ pub fn splice(log: &Log, refills: &[Refill]) -> Result<Vec<CorruptRange>, LogErr
         let offsets = segment.id.base_offset..segment.next_offset;
         if !refills
             .iter()
-            .any(|it| offsets.contains(&it.corrupt.damage.from))
+            .any(|refill| offsets.contains(&refill.corrupt.damage.from))
         {
             continue;
         }
         let refill_of = |corrupt: &CorruptRange| {
-            let own = |it: &&Refill| {
-                (&it.corrupt.damage, it.corrupt.generation) == (&corrupt.damage, corrupt.generation)
+            let own = |refill: &&Refill| {
+                (&refill.corrupt.damage, refill.corrupt.generation)
+                    == (&corrupt.damage, corrupt.generation)
             };
             refills.iter().find(own)
         };
@@ -77,7 +80,8 @@ pub fn splice(log: &Log, refills: &[Refill]) -> Result<Vec<CorruptRange>, LogErr
             continue;
         };
         CleanedSegment::discard_all(&folder)?;
-        let written = rewrite(log, &segment, &own).and_then(|it| it.finish(segment.modified_ms));
+        let written =
+            rewrite(log, &segment, &own).and_then(|cleaned| cleaned.finish(segment.modified_ms));
         // If this fails, the next round or startup removes the files.
         let discard = || drop(CleanedSegment::discard_all(&folder));
         match replace_segments(
@@ -108,10 +112,11 @@ fn rewrite(
     let mut aborted = log
         .aborts()
         .aborted_transactions(base, segment.next_offset)?;
-    aborted.sort_unstable_by_key(|it| it.last_offset);
+    aborted.sort_unstable_by_key(|abort| abort.last_offset);
     let mut append = |batch: &Batch| {
         let header = batch.header();
-        if let Ok(at) = aborted.binary_search_by_key(&header.last_offset(), |it| it.last_offset)
+        if let Ok(at) =
+            aborted.binary_search_by_key(&header.last_offset(), |abort| abort.last_offset)
             && header.record_count > 0
         {
             output.note_aborted(aborted[at]);
@@ -120,8 +125,8 @@ fn rewrite(
     };
     let mut position = 0;
     for refill in refills.iter().map(Some).chain([None]) {
-        let damaged = refill.map_or(segment.size..segment.size, |it| {
-            it.corrupt.damage.bytes.clone()
+        let damaged = refill.map_or(segment.size..segment.size, |refill| {
+            refill.corrupt.damage.bytes.clone()
         });
         source.select(position..damaged.start);
         while let Some((batch, _)) = source.next()? {
@@ -129,7 +134,7 @@ fn rewrite(
         }
         refill
             .iter()
-            .flat_map(|it| &it.batches)
+            .flat_map(|refill| &refill.batches)
             .try_for_each(&mut append)?;
         position = damaged.end;
     }

@@ -131,7 +131,7 @@ impl DirShared {
         self.with_logs(|logs, written| {
             let own = (log_number, log_start());
             let last = written.get(LOG_START.name);
-            if last.is_some_and(|it| it.of_logs.contains(&own)) {
+            if last.is_some_and(|checkpoint| checkpoint.of_logs.contains(&own)) {
                 return Ok(());
             }
             logs.extend(self.all_logs());
@@ -144,7 +144,7 @@ impl DirShared {
     pub(crate) fn has_time_for_checkpoint(&self) -> bool {
         let is_small = self.logs.read().len() <= FEW_LOGS;
         let mut last = self.early_checkpoint.lock();
-        let has_time = is_small || last.is_none_or(|it| self.clock.since(it) >= EARLY_INTERVAL);
+        let has_time = is_small || last.is_none_or(|last| self.clock.since(last) >= EARLY_INTERVAL);
         if has_time {
             *last = Some(self.clock.instant());
         }

@@ -17,7 +17,7 @@ pub(super) fn is_contradicted(
     end: Offset,
 ) -> bool {
     let count = |from: Offset, to: Offset| {
-        let extents = &extents[..extents.partition_point(|it| it.base < to)];
+        let extents = &extents[..extents.partition_point(|extent| extent.base < to)];
         let mut found = 0;
         // Readers report other damage.
         let walked = replay::walk_from(folder, extents, from, |_, batch| {

@@ -163,8 +163,8 @@ fn has_wrong_time(
     }
     let earlier = offsets
         .iter()
-        .rfind(|it| i64::from(it.relative_offset) <= offset - segment.base_offset);
-    let start = earlier.map_or(0, |it| u64::from(it.position));
+        .rfind(|entry| i64::from(entry.relative_offset) <= offset - segment.base_offset);
+    let start = earlier.map_or(0, |entry| u64::from(entry.position));
     let mut walk = BatchWalk::new(file, start, segment.size, CHECK_WINDOW);
     let is_plausible =
         segment.max_timestamp >= segment.modified_ms.saturating_sub(PLAUSIBLE_AGE_MS);

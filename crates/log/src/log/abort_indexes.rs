@@ -83,15 +83,15 @@ impl AbortIndexes {
     /// Returns the transactions whose abort markers the corrupt range has damaged. Blocks.
     pub fn aborts_in(&self, corrupt: &CorruptRange) -> Result<Vec<AbortedTransaction>, LogError> {
         let mut all = self.aborted_transactions(corrupt.damage.from, corrupt.damage.to)?;
-        all.retain(|it| corrupt.offsets().contains(&it.last_offset));
+        all.retain(|aborted| corrupt.offsets().contains(&aborted.last_offset));
         Ok(all)
     }
 
     /// Checks the indexes of these offsets that no reader has checked, including missing ones. Blocks.
     pub(crate) fn check_aborts(&self, offsets: Range<Offset>) -> Result<(), LogError> {
         let all = self.abort_indexes(offsets)?.into_iter();
-        let mut unchecked = all.filter(|it| !it.sum.is_checked);
-        unchecked.try_for_each(|it| self.check_index(it.id))
+        let mut unchecked = all.filter(|index| !index.sum.is_checked);
+        unchecked.try_for_each(|index| self.check_index(index.id))
     }
 
     /// Collects aborted transactions. Returns false if the cleaner, a truncation or a move changed
@@ -123,10 +123,10 @@ impl AbortIndexes {
         let log_end = self.local.offsets.log_end();
         let files = self.files_now(&state);
         let segments = state.segments.with_ends(log_end);
-        let segments = segments.filter(|(it, end)| {
+        let segments = segments.filter(|(segment, end)| {
             *end > offsets.start
-                && it.base_offset < offsets.end
-                && (it.has_aborts || !it.aborts.is_checked)
+                && segment.base_offset < offsets.end
+                && (segment.has_aborts || !segment.aborts.is_checked)
         });
         let index = |(segment, end): (&Segment, Offset)| AbortIndex {
             id: segment.id(),
@@ -134,7 +134,7 @@ impl AbortIndexes {
             may_have_aborts: segment.may_have_aborts(),
             log_end,
             unwritten: (state.unwritten_aborts.iter().copied())
-                .filter(|it| (segment.base_offset..end).contains(&it.last_offset))
+                .filter(|abort| (segment.base_offset..end).contains(&abort.last_offset))
                 .collect(),
             files,
         };
@@ -156,9 +156,10 @@ impl AbortIndexes {
             return Ok(false);
         }
         let (_, state) = replay::read_snapshot(&self.local.folder(), base)?;
-        Ok(state.is_some_and(|it| {
-            it.open_producers()
-                .all(|(_, it)| it.current_txn_first_offset >= offset)
+        Ok(state.is_some_and(|state| {
+            state
+                .open_producers()
+                .all(|(_, producer)| producer.current_txn_first_offset >= offset)
         }))
     }
 
@@ -184,19 +185,19 @@ impl AbortIndexes {
         let file = self
             .local
             .open_segment_file(index.id, SegmentFile::TransactionIndex);
-        let mut entries = match file.and_then(|it| transaction_index::read_file(&it, path)) {
+        let mut entries = match file.and_then(|file| transaction_index::read_file(&file, path)) {
             Err(LogError::Corrupt { .. }) => return Ok((Vec::new(), false)),
             Err(error) if error.is_not_found() => Vec::new(),
             entries => entries?,
         };
-        entries.retain(|it| it.last_offset < index.log_end);
+        entries.retain(|entry| entry.last_offset < index.log_end);
         // The writer may have written some of these since.
-        let last = entries.last().map(|it| it.last_offset);
+        let last = entries.last().map(|entry| entry.last_offset);
         entries.extend(
             index
                 .unwritten
                 .iter()
-                .filter(|it| Some(it.last_offset) > last),
+                .filter(|entry| Some(entry.last_offset) > last),
         );
         let is_unchanged = index.sum.matches(&entries);
         Ok((entries, is_unchanged))
@@ -207,7 +208,8 @@ impl AbortIndexes {
         let state = self.local.lock_state();
         self.local.check_open(&state)?;
         let now = state.segments.floor(index.id.base_offset);
-        Ok(self.files_now(&state) == index.files && now.is_some_and(|it| it.0.id() == index.id))
+        Ok(self.files_now(&state) == index.files
+            && now.is_some_and(|found| found.0.id() == index.id))
     }
 
     /// Compares an index with the markers, and rewrites it if it is wrong.
@@ -218,7 +220,7 @@ impl AbortIndexes {
             let Some(index) = self
                 .abort_indexes(base..base + 1)?
                 .pop()
-                .filter(|it| it.id == id)
+                .filter(|index| index.id == id)
             else {
                 return Ok(());
             };
@@ -249,7 +251,7 @@ impl AbortIndexes {
         state
             .segments
             .floor(base)
-            .is_some_and(|it| it.1 == Some(end))
+            .is_some_and(|found| found.1 == Some(end))
     }
 
     /// Returns `None` if the index is right. Otherwise returns the right entries below an offset.
@@ -261,8 +263,14 @@ impl AbortIndexes {
         if is_unchanged && index.sum.is_checked {
             return Ok(None);
         }
-        let all = self.local.written_extents().into_iter().map(|it| it.1);
-        let extents: Vec<Extent> = all.filter(|it| it.base <= index.id.base_offset).collect();
+        let all = self
+            .local
+            .written_extents()
+            .into_iter()
+            .map(|entry| entry.1);
+        let extents: Vec<Extent> = all
+            .filter(|extent| extent.base <= index.id.base_offset)
+            .collect();
         let extent = extents.last().copied().ok_or(LogError::Closed)?;
         let file = self.local.open_segment_file(index.id, SegmentFile::Log)?;
         let markers = {
@@ -271,20 +279,22 @@ impl AbortIndexes {
         };
         let known_end = extent.end.min(index.log_end);
         let below =
-            |all: &[AbortedTransaction]| all.partition_point(|it| it.last_offset < known_end);
+            |all: &[AbortedTransaction]| all.partition_point(|abort| abort.last_offset < known_end);
         stored.truncate(below(&stored));
-        let right = markers.map(|it| it.correct(&stored));
+        let right = markers.map(|markers| markers.correct(&stored));
         if is_unchanged
             && right
                 .as_ref()
-                .is_ok_and(|it| it.get(..below(it)) == Some(&stored))
+                .is_ok_and(|entries| entries.get(..below(entries)) == Some(&stored))
         {
             return Ok(None);
         }
         // A damaged batch must not change an intact index.
         let corrupt_ranges = self.checker.corruption_in(index.id, extent)?;
         match (
-            corrupt_ranges.into_iter().find(|it| !it.is_about_epoch()),
+            corrupt_ranges
+                .into_iter()
+                .find(|corrupt| !corrupt.is_about_epoch()),
             right,
         ) {
             (None, Ok(right)) => Ok(Some((extent.end, right))),
@@ -302,9 +312,9 @@ impl AbortIndexes {
             self.local
                 .roll_if_not_empty(&mut state, self.local.dir().clock.now_ms());
         }
-        self.local.wait_until(&mut state, |it| {
-            let queue = &it.queue;
-            it.writer_base > base
+        self.local.wait_until(&mut state, |state| {
+            let queue = &state.queue;
+            state.writer_base > base
                 || queue.is_done()
                 || queue.is_waiting_for_space
                 || queue.is_parked
@@ -342,8 +352,13 @@ impl AbortIndexes {
             .and_then(|()| sys::sync_data(&file))
             .map_err(|e| LogError::io("repair", &*path, e))?;
         let mut state = self.local.lock_state();
-        if let Some(segment) = state.segments.at_mut(base).filter(|it| it.id() == index.id) {
-            (segment.aborts, segment.has_aborts) = (AbortSum::of(entries), !entries.is_empty());
+        if let Some(segment) = state
+            .segments
+            .at_mut(base)
+            .filter(|segment| segment.id() == index.id)
+        {
+            segment.aborts = AbortSum::of(entries);
+            segment.has_aborts = !entries.is_empty();
         }
         drop(state);
         tracing::warn!(partition = %self.local.partition, path = %path.display(), "repaired a damaged index of aborted transactions from the markers in the log");

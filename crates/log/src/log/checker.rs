@@ -38,7 +38,7 @@ impl LogChecker {
             let Some(FetchPart::File(slice)) = earlier.last_mut() else {
                 break;
             };
-            let base = slice.first_header().map(|it| it.base_offset);
+            let base = slice.first_header().map(|header| header.base_offset);
             let from = match base {
                 Some(base) if at == 0 => self.lower_bound(slice, base, start),
                 base => base.unwrap_or(start),
@@ -46,7 +46,7 @@ impl LogChecker {
             let end = later
                 .first()
                 .and_then(FetchPart::first_header)
-                .map(|it| it.base_offset);
+                .map(|header| header.base_offset);
             let batches = BatchRange {
                 file: &slice.file,
                 bytes: slice.position..slice.position + slice.len as u64,
@@ -62,7 +62,8 @@ impl LogChecker {
                 let size = size + slice.len;
                 let parts = at + usize::from(slice.len > 0);
                 read.parts.truncate(parts);
-                (read.size_in_bytes, read.end_offset) = (size, damage.from.max(start));
+                read.size_in_bytes = size;
+                read.end_offset = damage.from.max(start);
                 return Ok(Some(damage));
             }
             size += slice.len;
@@ -81,7 +82,7 @@ impl LogChecker {
                 .local
                 .written_extents()
                 .into_iter()
-                .rfind(|it| it.1.base <= base)?
+                .rfind(|entry| entry.1.base <= base)?
                 .1;
             let from = replay::index_position(&self.local.folder(), &extent, base, &slice.file);
             let mut walk = BatchWalk::new(
@@ -92,7 +93,7 @@ impl LogChecker {
             );
             let last = std::iter::from_fn(|| walk.next().ok()?).last()?;
             // A damaged batch before the read must not stop it.
-            let end = Some(last.header.next_offset()).filter(|it| *it <= start);
+            let end = Some(last.header.next_offset()).filter(|end| *end <= start);
             end.filter(|_| last.end() == slice.position)
         };
         // After a gap, a batch is also compared with the next one.
@@ -159,8 +160,8 @@ impl LogChecker {
         let base = state
             .segments
             .floor(corrupt.damage.from)
-            .map(|it| it.0.base_offset);
-        if let Some(segment) = base.and_then(|it| state.segments.at_mut(it)) {
+            .map(|found| found.0.base_offset);
+        if let Some(segment) = base.and_then(|base| state.segments.at_mut(base)) {
             segment.aborts.is_checked = false;
         }
         Ok(())

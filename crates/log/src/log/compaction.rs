@@ -107,7 +107,9 @@ impl LogCompaction {
             cleaned_to: state.cleaning.cleaned_to,
             log_start: offsets.log_start,
             log_end: offsets.log_end,
-            last_stable: limits.map(|it| *it).fold(offsets.last_stable, Offset::min),
+            last_stable: limits
+                .map(|limit| *limit)
+                .fold(offsets.last_stable, Offset::min),
         })
     }
 

@@ -99,7 +99,9 @@ impl LogProducers {
     pub fn has_transactions(&self) -> bool {
         let state = self.local.lock_state();
         let mut producers = state.producers.entries().values();
-        producers.any(|it| it.coordinator_epoch >= 0 || it.current_txn_first_offset >= 0)
+        producers.any(|producer| {
+            producer.coordinator_epoch >= 0 || producer.current_txn_first_offset >= 0
+        })
     }
 
     /// Returns an offset from which the log has no transactional batch and no marker.
@@ -114,7 +116,9 @@ impl LogProducers {
     pub fn is_awaited(&self, producer_id: ProducerId) -> bool {
         let state = self.local.lock_state();
         let entry = state.producers.entries().get(&producer_id);
-        entry.is_some_and(|it| it.current_txn_first_offset == self.local.offsets.view().last_stable)
+        entry.is_some_and(|producer| {
+            producer.current_txn_first_offset == self.local.offsets.view().last_stable
+        })
     }
 
     /// Returns a summary of the open transactions.
@@ -132,10 +136,10 @@ impl LogProducers {
     pub fn checked_snapshot(&self, offset: Offset) -> Result<Bytes, LogError> {
         let snapshot = self.snapshot_at(offset)?;
         let state = producer_snapshot::decode(&snapshot).unwrap_or_default();
-        let is_lacking = |it: &AbortedTransaction| {
-            let known = state.entries().get(&it.producer_id);
-            (it.first_offset + 1..=it.last_offset).contains(&offset)
-                && known.is_none_or(|known| known.current_txn_first_offset != it.first_offset)
+        let is_lacking = |abort: &AbortedTransaction| {
+            let known = state.entries().get(&abort.producer_id);
+            (abort.first_offset + 1..=abort.last_offset).contains(&offset)
+                && known.is_none_or(|known| known.current_txn_first_offset != abort.first_offset)
         };
         if self
             .aborts

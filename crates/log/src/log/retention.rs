@@ -207,7 +207,8 @@ impl LogRetention {
         };
         let mut config = state.config.clone();
         // K-4: the chain may have records whose tombstones this log lacks. Only the whole log can replace it.
-        let tiered_end = highest_offset_in_remote_storage.map_or(0, |it| it.saturating_add(1));
+        let tiered_end =
+            highest_offset_in_remote_storage.map_or(0, |offset| offset.saturating_add(1));
         if config.compact
             && self.tombstones.removed_end() > tiered_end
             && !self.start.depends_on_bucket()
@@ -223,7 +224,8 @@ impl LogRetention {
         }
         if self.local.dir().reserve.is_full() || pass == Pass::Forced {
             // Free space by deleting the segments that are already in the bucket.
-            (config.local_retention_ms, config.local_retention_bytes) = (0, 0);
+            config.local_retention_ms = 0;
+            config.local_retention_bytes = 0;
         }
         if config.remote && config.remote_copy_disabled && self.start.depends_on_bucket() {
             // A deletion here would take the older records in the bucket with it, whatever their age.

@@ -177,8 +177,8 @@ impl<'l> SegmentReader<'l> {
                 Ok(Some(batch)) if batch.header.last_offset() >= at => {
                     return Some(batch).filter(|batch| batch.header.base_offset <= at);
                 }
-                Ok(Some(it)) if next.is_none_or(|next| next == it.header.base_offset) => {
-                    next = Some(it.header.next_offset());
+                Ok(Some(batch)) if next.is_none_or(|next| next == batch.header.base_offset) => {
+                    next = Some(batch.header.next_offset());
                 }
                 Ok(Some(_)) => {}
                 Ok(None) => return None,
@@ -217,11 +217,13 @@ impl<'l> SegmentReader<'l> {
                 // End the read before this batch. The index lookup may have jumped ahead of `end`,
                 // but the batches that it skipped are within both limits.
                 if batch.position > end {
-                    (end, end_offset) = (batch.position, batch.header.base_offset);
+                    end = batch.position;
+                    end_offset = batch.header.base_offset;
                 }
                 return Ok((end, end_offset));
             }
-            (end, end_offset) = (batch.end(), batch.header.next_offset());
+            end = batch.end();
+            end_offset = batch.header.next_offset();
         }
         Ok((end, end_offset))
     }
@@ -230,10 +232,11 @@ impl<'l> SegmentReader<'l> {
         let path = || SegmentFile::Log.path(&self.local.folder(), self.base);
         let batch = walk.next().map_err(|e| e.in_file(path()))?;
         match batch {
-            Some(it)
-                if it.header.base_offset < next || it.header.last_offset() >= self.end_offset =>
+            Some(batch)
+                if batch.header.base_offset < next
+                    || batch.header.last_offset() >= self.end_offset =>
             {
-                let reason = format!("position {}: the offsets are out of order", it.position);
+                let reason = format!("position {}: the offsets are out of order", batch.position);
                 Err(LogError::corrupt(path(), reason))
             }
             batch => Ok(batch),

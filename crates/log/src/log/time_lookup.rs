@@ -115,7 +115,8 @@ impl TimeLookup {
             if skipped == MAX_SKIPPED_BATCHES || self.is_for_consumers(&header)? {
                 return Ok(Some(header.max_timestamp));
             }
-            (from, skipped) = (header.last_offset() + 1, skipped + 1);
+            from = header.last_offset() + 1;
+            skipped += 1;
         }
         Ok(None)
     }
@@ -193,9 +194,10 @@ impl TimeLookup {
             .base
             .saturating_add(i64::from(entry.relative_offset));
         let read = self.reader.read(offset, 1, Offset::MAX, true).ok();
-        let header = read.and_then(|it| it.parts.first()?.first_header());
-        let is_right = header
-            .is_some_and(|it| (it.last_offset(), it.max_timestamp) == (offset, entry.timestamp));
+        let header = read.and_then(|read| read.parts.first()?.first_header());
+        let is_right = header.is_some_and(|header| {
+            (header.last_offset(), header.max_timestamp) == (offset, entry.timestamp)
+        });
         Ok(if is_right { offset } else { candidate.base })
     }
 

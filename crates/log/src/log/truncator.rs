@@ -134,7 +134,9 @@ impl LogTruncator {
             let state = self.local.lock_state();
             let ends = state.segments.with_ends(self.local.offsets.log_end());
             let wanted = ends.filter(|(_, end)| *end > from);
-            wanted.map(|(it, end)| it.base_offset..end).collect()
+            wanted
+                .map(|(segment, end)| segment.base_offset..end)
+                .collect()
         };
         let marked = |mark| {
             self.local

@@ -94,7 +94,7 @@ fn missing_end(batches: &BatchRange<'_>) -> Option<Damage> {
     let to = batches.offsets.end;
     let mut walk = crate::scan::BatchWalk::new(batches.file, 0, size, 64 << 10);
     let last = std::iter::from_fn(|| walk.next().ok()?).last();
-    let from = last.map_or(batches.offsets.start, |it| it.header.next_offset());
+    let from = last.map_or(batches.offsets.start, |batch| batch.header.next_offset());
     (from < to).then(|| Damage {
         from,
         to,

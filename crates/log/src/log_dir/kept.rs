@@ -66,7 +66,9 @@ impl KeptLog {
         let log_start = log.start().is_known().then(|| log.start().stored_offset());
         let recovery_point = log.recovery_point();
         let flag = u8::from(was_intact);
-        let start = log_start.map(|it| it.to_string()).unwrap_or_default();
+        let start = log_start
+            .map(|offset| offset.to_string())
+            .unwrap_or_default();
         let (folder, _) = log.lifecycle().stop_and_rename(&format!(
             "{index}.{start}.{recovery_point}.{end}.{flag}{KEPT}"
         ))?;
@@ -103,7 +105,7 @@ impl LogDir {
             fs::read_dir(self.path()).map_err(|e| LogError::io("list", self.path(), e))?;
         Ok(entries
             .flatten()
-            .filter_map(|it| KeptLog::parse(&it.path()))
+            .filter_map(|entry| KeptLog::parse(&entry.path()))
             .collect())
     }
 
@@ -156,11 +158,12 @@ impl LogDir {
         }
         let bases = loader::segment_bases(&kept.folder)?;
         let draft = target.with_extension("part");
-        let flushed = bases.partition_point(|it| *it <= kept.recovery_point);
+        let flushed = bases.partition_point(|base| *base <= kept.recovery_point);
         let saved = (|| {
             fs::create_dir_all(&draft).map_err(|e| LogError::io("create", &*draft, e))?;
             for base in bases.iter().skip(flushed.saturating_sub(1)) {
-                let [from, to] = [&kept.folder, &draft].map(|it| SegmentFile::Log.path(it, *base));
+                let [from, to] =
+                    [&kept.folder, &draft].map(|folder| SegmentFile::Log.path(folder, *base));
                 fs::copy(&from, &to).map_err(|e| LogError::io("copy", from, e))?;
                 sys::sync_path(&to)?;
             }

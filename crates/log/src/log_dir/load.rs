@@ -271,7 +271,9 @@ impl Checkpoints {
         is_strict: bool,
     ) -> Self {
         let only = |all: &OffsetMap| {
-            let entry = all.get(partition).map(|it| (partition.clone(), *it));
+            let entry = all
+                .get(partition)
+                .map(|offset| (partition.clone(), *offset));
             entry.into_iter().collect()
         };
         Self {

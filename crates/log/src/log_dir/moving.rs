@@ -116,7 +116,10 @@ impl LogMove {
             let now = files.binary_search_by(|(other, _)| other.cmp(name));
             !is_truncated && now.is_ok_and(|at| copied.is_start_of(&files[at].1))
         };
-        for (name, _) in self.copied.extract_if(|name, it| !is_current(name, it)) {
+        for (name, _) in self
+            .copied
+            .extract_if(|name, copied| !is_current(name, copied))
+        {
             sys::remove_if_exists(&self.copy.join(name))?;
         }
         let mut step_bytes = 0;
@@ -162,7 +165,8 @@ impl LogMove {
             return Ok(None);
         }
         let segments = state.segments.iter();
-        let segments = segments.map(|it| (it.base_offset, (it.id(), it.written_size)));
+        let segments =
+            segments.map(|segment| (segment.base_offset, (segment.id(), segment.written_size)));
         let segments: HashMap<_, _> = segments.collect();
         let writer_base = state.writer_base;
         drop(state);
@@ -182,7 +186,9 @@ impl LogMove {
                 _ => continue,
             };
             let path = self.log.folder().join(&name);
-            let bytes = match written.map_or_else(|| fs::metadata(&path).map(|it| it.len()), Ok) {
+            let bytes = match written
+                .map_or_else(|| fs::metadata(&path).map(|metadata| metadata.len()), Ok)
+            {
                 Err(e) if e.kind() == io::ErrorKind::NotFound && !is_final => continue,
                 bytes => bytes.map_err(|e| LogError::io("stat", path, e))?,
             };
@@ -201,10 +207,13 @@ impl LogMove {
 
     /// `missing_from` is the base offset of the first incomplete segment.
     fn progress(&self, step_bytes: u64, missing_from: Option<Offset>) -> MoveProgress {
-        let batches = self.copied.values().filter(|it| it.batches_from.is_some());
+        let batches = self
+            .copied
+            .values()
+            .filter(|file| file.batches_from.is_some());
         MoveProgress {
             step_bytes,
-            log_bytes: batches.map(|it| it.bytes).sum(),
+            log_bytes: batches.map(|file| file.bytes).sum(),
             offset_lag: missing_from.map_or(0, |from| self.log.log_end_offset() - from),
             is_caught_up: missing_from.is_none(),
         }
@@ -244,7 +253,7 @@ fn copy_range(from: &Path, to: &Path, range: std::ops::Range<u64>) -> Result<(),
         sys::write_all_at(&copy, &buffer, position).map_err(write)?;
     }
     // Retention uses this time for batches without timestamps.
-    let modified = source.metadata().and_then(|it| it.modified());
+    let modified = source.metadata().and_then(|metadata| metadata.modified());
     copy.set_modified(modified.map_err(read)?).map_err(write)?;
     sys::sync_data(&copy).map_err(write)
 }
@@ -265,8 +274,10 @@ impl LogDir {
         exists: &dyn Fn(&TopicPartition) -> Option<bool>,
     ) -> Result<(), LogError> {
         for name in loader::names(self.path())? {
-            let marked = name.strip_suffix(MOVED).and_then(|it| it.strip_suffix('-'));
-            let partition = marked.and_then(|it| parse_folder_name(it.rsplit_once('.')?.0));
+            let marked = name
+                .strip_suffix(MOVED)
+                .and_then(|name| name.strip_suffix('-'));
+            let partition = marked.and_then(|name| parse_folder_name(name.rsplit_once('.')?.0));
             let Some(partition) = partition else { continue };
             let Some(is_complete) = exists(&partition) else {
                 // As for a log that fails to load, keep its checkpoints and the need for recovery.

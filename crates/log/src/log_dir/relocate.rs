@@ -63,7 +63,8 @@ fn pause(log: &LocalLog) -> Result<Pause<'_>, LogError> {
     });
     if is_idle.is_ok() {
         // A log that counts as scheduled does not enter the writer's queue again.
-        (state.queue.is_scheduled, state.queue.is_parked) = (true, true);
+        state.queue.is_scheduled = true;
+        state.queue.is_parked = true;
     }
     drop(state);
     let pause = Pause { log };

@@ -48,7 +48,8 @@ impl WriterPool {
     pub(super) fn may_start(&self, now: impl FnOnce() -> Instant) -> bool {
         self.short_turns.len() <= self.extra || {
             let now = now();
-            let is_short = |it: &&(u64, Instant)| now.saturating_duration_since(it.1) < LONG_TURN;
+            let is_short =
+                |turn: &&(u64, Instant)| now.saturating_duration_since(turn.1) < LONG_TURN;
             self.short_turns.iter().filter(is_short).count() <= self.extra
         }
     }
@@ -86,7 +87,8 @@ impl WriterPool {
             Wake::Writer
         } else if self.writers < MAX_WRITERS {
             self.writers += 1;
-            (self.is_called, self.has_vacancy) = (true, true);
+            self.is_called = true;
+            self.has_vacancy = true;
             Wake::Standby
         } else {
             // The first writer that ends its turn takes the next log.

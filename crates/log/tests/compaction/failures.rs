@@ -77,7 +77,8 @@ fn a_log_that_cannot_be_cleaned_does_not_hold_up_the_next_one() {
     let cleaner = cleaner();
     let both = [(); 2].map(|()| cleaner.clean_dirtiest(&logs, 0));
     assert!(
-        both.iter().any(|it| matches!(it, Cleaning::Damaged(_))),
+        both.iter()
+            .any(|cleaning| matches!(cleaning, Cleaning::Damaged(_))),
         "{both:?}"
     );
     let reports = both.into_iter().filter_map(Cleaning::report);

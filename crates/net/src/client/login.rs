@@ -58,7 +58,7 @@ impl ClientLogin {
         match self
             .sources
             .as_ref()
-            .is_none_or(|it| it.contain(host, port))
+            .is_none_or(|sources| sources.contain(host, port))
         {
             true => Ok(()),
             false => Err(io::Error::other(
@@ -79,8 +79,8 @@ impl ClientLogin {
             .api_keys;
         let own = offered
             .iter()
-            .find(|it| it.api_key == SaslAuthenticateRequest::KEY);
-        let version = own.map_or(VERSION, |it| it.max_version.min(VERSION));
+            .find(|api| api.api_key == SaslAuthenticateRequest::KEY);
+        let version = own.map_or(VERSION, |api| api.max_version.min(VERSION));
         let login = match &self.proof {
             Proof::Password(login) => return sasl::log_in_with(stream, login, version).await,
             Proof::Token(login) => login,
@@ -96,7 +96,7 @@ impl ClientLogin {
         let why = response
             .error_message
             .as_deref()
-            .filter(|it| !it.is_empty())
+            .filter(|message| !message.is_empty())
             .unwrap_or(&challenge);
         Err(rejected(format!(
             "the broker does not accept this {} login: {why}",

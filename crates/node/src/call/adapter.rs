@@ -103,7 +103,7 @@ impl Incoming {
     /// Takes the call out of the fields of an `R`. Returns `None` for an ordinary request.
     pub fn take<R: Carrier>(fields: &mut Fields) -> Option<Self> {
         let mut forms = FORMS.iter();
-        let form = *forms.find(|it| it.0 == R::KEY && fields.contains_key(&it.1))?;
+        let form = *forms.find(|form| form.0 == R::KEY && fields.contains_key(&form.1))?;
         let fields = std::mem::take(fields);
         Some(Self { form, fields })
     }
@@ -151,7 +151,7 @@ pub(super) fn read_reply<F: Form, T: Payload>(
 ) -> Result<T, Refusal> {
     let (code, why, fields) = F::Carrier::open(response);
     if code != ErrorCode::None.code() {
-        let why = why.map_or_else(|| format!("error {code}"), |it| it.to_string());
+        let why = why.map_or_else(|| format!("error {code}"), |message| message.to_string());
         let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
         return Err(Refusal::of(code, why));
     }
@@ -262,44 +262,44 @@ pub trait Carrier: Request {
 
 /// Each row has the request with its version, the response to a refusal, and a response's error.
 macro_rules! carriers {
-    (|$it:ident, $code:ident, $why:ident| $($type:ty, $version:literal: $request:expr, $response:expr, $error:expr;)*) => {
+    (|$message:ident, $code:ident, $why:ident| $($type:ty, $version:literal: $request:expr, $response:expr, $error:expr;)*) => {
         $(impl Carrier for $type {
             const VERSION: i16 = $version;
 
             fn carry(fields: Fields) -> Self {
-                let $it = Self::default().with_unknown_tagged_fields(fields);
+                let $message = Self::default().with_unknown_tagged_fields(fields);
                 $request
             }
 
             #[allow(unused_variables, reason = "some responses have no room for an error")]
             fn respond(fields: Fields, refusal: Option<&Refusal>) -> Self::Response {
-                let $it = Self::Response::default().with_unknown_tagged_fields(fields);
+                let $message = Self::Response::default().with_unknown_tagged_fields(fields);
                 let $code = refusal.map_or(ErrorCode::None, Refusal::code).code();
-                let $why = refusal.map(|it| StrBytes::from_string(it.to_string()));
+                let $why = refusal.map(|refusal| StrBytes::from_string(refusal.to_string()));
                 $response
             }
 
-            fn open($it: Self::Response) -> (i16, Option<StrBytes>, Fields) {
+            fn open($message: Self::Response) -> (i16, Option<StrBytes>, Fields) {
                 let (code, why) = $error;
-                (code, why, $it.unknown_tagged_fields)
+                (code, why, $message.unknown_tagged_fields)
             }
         })*
     };
 }
 
 carriers! {
-    |it, code, why|
+    |message, code, why|
 
-    CreateTopicsRequest, 7: it, it, (0, None);
-    DescribeLogDirsRequest, 4: it.with_topics(Some(Vec::new())),
-        it.with_error_code(if code == ErrorCode::ClusterAuthorizationFailed.code() { code } else { 0 }),
-        (it.error_code, None);
-    AlterPartitionReassignmentsRequest, 0: it.with_timeout_ms(BALANCER_TIMEOUT_MS),
-        it.with_error_code(code).with_error_message(why),
-        (it.error_code, it.error_message);
-    ListPartitionReassignmentsRequest, 0: it.with_timeout_ms(BALANCER_TIMEOUT_MS).with_topics(Some(Vec::new())),
-        it.with_error_code(code).with_error_message(why.or(Some(StrBytes::default()))),
-        (it.error_code, it.error_message);
+    CreateTopicsRequest, 7: message, message, (0, None);
+    DescribeLogDirsRequest, 4: message.with_topics(Some(Vec::new())),
+        message.with_error_code(if code == ErrorCode::ClusterAuthorizationFailed.code() { code } else { 0 }),
+        (message.error_code, None);
+    AlterPartitionReassignmentsRequest, 0: message.with_timeout_ms(BALANCER_TIMEOUT_MS),
+        message.with_error_code(code).with_error_message(why),
+        (message.error_code, message.error_message);
+    ListPartitionReassignmentsRequest, 0: message.with_timeout_ms(BALANCER_TIMEOUT_MS).with_topics(Some(Vec::new())),
+        message.with_error_code(code).with_error_message(why.or(Some(StrBytes::default()))),
+        (message.error_code, message.error_message);
 }
 
 #[cfg(test)]

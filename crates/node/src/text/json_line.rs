@@ -55,8 +55,8 @@ pub fn format(
 ) -> serde_json::Result<String> {
     let [key_error, value_error] = texts
         .each_ref()
-        .map(|it| Some(it.as_ref()?.as_ref().err()?.to_string()));
-    let [key_data, value_data] = texts.map(|it| RawValue::from_string(it?.ok()?).ok());
+        .map(|text| Some(text.as_ref()?.as_ref().err()?.to_string()));
+    let [key_data, value_data] = texts.map(|text| RawValue::from_string(text?.ok()?).ok());
     let headers = record.headers.into_iter().map(|(key, value)| Header {
         key: Data(key),
         value: value.map(Data),
@@ -92,12 +92,12 @@ pub fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> 
     let headers = line
         .headers
         .into_iter()
-        .map(|it| (it.key.0, it.value.map(|it| it.0)));
+        .map(|header| (header.key.0, header.value.map(|value| value.0)));
     let record = Record {
         offset: 0,
         timestamp,
-        key: line.key.map(|it| it.0),
-        value: line.value.map(|it| it.0),
+        key: line.key.map(|key| key.0),
+        value: line.value.map(|value| value.0),
         headers: headers.collect(),
     };
     Ok((record, line.partition))
@@ -137,7 +137,7 @@ impl<'de> Visitor<'de> for DataVisitor {
             let bytes = BASE64_STANDARD.decode(map.next_value::<String>()?);
             if map.next_key::<String>()?.is_none() {
                 return bytes
-                    .map(|it| Data(it.into()))
+                    .map(|bytes| Data(bytes.into()))
                     .map_err(|_| Error::custom("invalid base64"));
             }
         }

@@ -39,7 +39,7 @@ impl Position {
         match text
             .trim()
             .split_once('@')
-            .and_then(|it| it.1.parse::<i64>().ok())
+            .and_then(|parts| parts.1.parse::<i64>().ok())
         {
             Some(..0 | 2001..2100) => {
                 Err("is ambiguous: write an age such as -1h, a date such as 2026-01-01, or start")
@@ -54,12 +54,13 @@ impl Position {
         // rpk starts each time with @, and kcat with s@ or e@.
         let marked = ["@", "s@", "e@"]
             .iter()
-            .find_map(|it| text.strip_prefix(it));
+            .find_map(|prefix| text.strip_prefix(prefix));
         let text = marked.unwrap_or(text);
-        let is_number = |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit());
+        let is_number =
+            |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let in_ms = marked
-            .and_then(|it| it.strip_suffix("ms"))
-            .filter(|it| is_number(it));
+            .and_then(|text| text.strip_suffix("ms"))
+            .filter(|text| is_number(text));
         let ms = match (text, text.strip_prefix('-'), in_ms) {
             ("start" | "earliest" | "beginning", ..) => return Ok(Self::Start),
             ("end" | "latest", ..) => return Ok(Self::End),
@@ -73,7 +74,7 @@ impl Position {
             _ if is_number(text) => return text.parse().map(Self::Offset).map_err(|_| FORMS),
             _ if text
                 .split_once(['-', '/', '.'])
-                .is_some_and(|it| is_number(it.0) && it.0.len() < 4) =>
+                .is_some_and(|parts| is_number(parts.0) && parts.0.len() < 4) =>
             {
                 return Err(AMBIGUOUS_DATE);
             }
@@ -253,10 +254,10 @@ mod tests {
             (1_767_225_600, "@1767225600"),
             (202_601_311_205, "2026-01-31T12:05"),
         ] {
-            let it = Position::Offset(number);
-            assert!(it.check_within(0..=9).unwrap_err().ends_with(hint));
-            assert!(it.check_within(number + 1..=i64::MAX).is_err());
-            assert_eq!(it.check_within(0..=number), Ok(()));
+            let position = Position::Offset(number);
+            assert!(position.check_within(0..=9).unwrap_err().ends_with(hint));
+            assert!(position.check_within(number + 1..=i64::MAX).is_err());
+            assert_eq!(position.check_within(0..=number), Ok(()));
         }
         assert_eq!(Position::Offset(99_999_999).check_within(0..=9), Ok(()));
     }

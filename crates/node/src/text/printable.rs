@@ -4,10 +4,10 @@
 pub fn text(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
-        for it in chunk.valid().chars() {
-            match is_unsafe(it) {
-                true => out.extend(it.escape_default()),
-                false => out.push(it),
+        for offset in chunk.valid().chars() {
+            match is_unsafe(offset) {
+                true => out.extend(offset.escape_default()),
+                false => out.push(offset),
             }
         }
         out.extend(chunk.invalid().escape_ascii().map(char::from));
@@ -17,7 +17,7 @@ pub fn text(bytes: &[u8]) -> String {
 
 /// Like [`text`], but keeps the line breaks.
 pub fn lines(message: &str) -> String {
-    Vec::from_iter(message.split('\n').map(|it| text(it.as_bytes()))).join("\n")
+    Vec::from_iter(message.split('\n').map(|line| text(line.as_bytes()))).join("\n")
 }
 
 /// Escapes the unsafe characters that JSON allows in strings. The document keeps its meaning.
@@ -26,17 +26,17 @@ pub fn json(document: String) -> String {
         return document;
     }
     let mut out = String::with_capacity(document.len());
-    for it in document.chars() {
-        match it > ' ' && is_unsafe(it) {
-            true => out.push_str(&format!("\\u{:04x}", u32::from(it))),
-            false => out.push(it),
+    for character in document.chars() {
+        match character > ' ' && is_unsafe(character) {
+            true => out.push_str(&format!("\\u{:04x}", u32::from(character))),
+            false => out.push(character),
         }
     }
     out
 }
 
-fn is_unsafe(it: char) -> bool {
-    it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+fn is_unsafe(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::text::units::{
 
 /// Splits `NAME=VALUE`.
 pub fn split(text: &str) -> Result<(String, String), String> {
-    let pair = text.split_once('=').filter(|it| !it.0.is_empty());
+    let pair = text.split_once('=').filter(|pair| !pair.0.is_empty());
     let (name, value) = pair.ok_or("must be a name, then = and a value")?;
     Ok((name.to_owned(), value.to_owned()))
 }
@@ -34,13 +34,13 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
 
 /// Returns a duration or a size in the largest unit that is exact.
 pub fn with_unit(name: &str, value: &str) -> Option<String> {
-    let number = value.parse::<i64>().ok().filter(|it| *it > 0)?;
+    let number = value.parse::<i64>().ok().filter(|number| *number > 0)?;
     let units: &[_] = match name.rsplit('.').next()? {
         "ms" => &TIMES,
         "bytes" => &SIZES,
         _ => return None,
     };
-    let (unit, factor) = units.iter().find(|it| number % it.1 == 0)?;
+    let (unit, factor) = units.iter().find(|unit| number % unit.1 == 0)?;
     Some(format!("{}{unit}", number / factor))
 }
 
@@ -62,7 +62,7 @@ pub fn reading(name: &str, value: &str) -> Option<String> {
 fn is_byte_rate(name: &str) -> bool {
     [".bytes.per.second", ".throttled.rate", "_byte_rate"]
         .iter()
-        .any(|it| name.ends_with(it))
+        .any(|suffix| name.ends_with(suffix))
 }
 
 #[cfg(test)]

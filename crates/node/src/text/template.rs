@@ -41,8 +41,8 @@ impl Template {
     /// Returns whether it shows the key, and whether it shows the value.
     pub fn shows(&self) -> [bool; 2] {
         [
-            self.0.iter().any(|it| matches!(it, Part::Key(_))),
-            self.0.iter().any(|it| matches!(it, Part::Value(_))),
+            self.0.iter().any(|part| matches!(part, Part::Key(_))),
+            self.0.iter().any(|part| matches!(part, Part::Value(_))),
         ]
     }
 
@@ -73,7 +73,7 @@ impl Template {
             Part::Time => match DateTime::from_timestamp_millis(record.timestamp)
                 .filter(|_| record.timestamp >= 0)
             {
-                Some(it) => write!(out, "{}", it.to_rfc3339_opts(SecondsFormat::Millis, true)),
+                Some(time) => write!(out, "{}", time.to_rfc3339_opts(SecondsFormat::Millis, true)),
                 None => write!(out, "{}", record.timestamp),
             },
             Part::Key(form) => out.write_all(&shown(form, record.key.as_deref())),
@@ -98,8 +98,8 @@ impl Form {
         let text = match self {
             Self::Plain if !is_terminal => return bytes.into(),
             Self::Plain => printable::text(bytes),
-            Self::Length => field.map_or(-1, |it| it.len() as i64).to_string(),
-            Self::Hex => bytes.iter().map(|it| format!("{it:02x}")).collect(),
+            Self::Length => field.map_or(-1, |bytes| bytes.len() as i64).to_string(),
+            Self::Hex => bytes.iter().map(|byte| format!("{byte:02x}")).collect(),
             Self::Base64 => BASE64_STANDARD.encode(bytes),
         };
         text.into_bytes().into()
@@ -127,7 +127,7 @@ impl FromStr for Template {
             parts.push(part);
             rest = &after[length..];
         }
-        match parts.iter().all(|it| matches!(it, Part::Byte(_))) {
+        match parts.iter().all(|part| matches!(part, Part::Byte(_))) {
             true => Err("must have a field such as %v; for JSON, use --json".to_owned()),
             false => Ok(Self(parts)),
         }
@@ -137,8 +137,8 @@ impl FromStr for Template {
 /// Returns the field after a `%`, and its length.
 fn field(text: &[u8]) -> Option<(Part, usize)> {
     let length = match text {
-        [it @ (b'%' | b'{' | b'}'), ..] => return Some((Part::Byte(*it), 1)),
-        [_, b'{', ..] => text.iter().position(|it| *it == b'}')? + 1,
+        [byte @ (b'%' | b'{' | b'}'), ..] => return Some((Part::Byte(*byte), 1)),
+        [_, b'{', ..] => text.iter().position(|byte| *byte == b'}')? + 1,
         _ => 1,
     };
     let part = match text.get(..length)? {

@@ -28,7 +28,7 @@ pub(super) fn spelling(number: i64) -> Option<String> {
         return Some(format!("{}{rest}", &digits[..4]));
     }
     unix_ms(&digits)
-        .is_ok_and(|it| LIKELY_MS.contains(&it))
+        .is_ok_and(|time_ms| LIKELY_MS.contains(&time_ms))
         .then(|| format!("@{digits}"))
 }
 
@@ -44,12 +44,12 @@ pub(super) fn date_ms(text: &str) -> Option<i64> {
         .replacen(' ', if text.contains('T') { " " } else { "T" }, 1);
     let time = DateTime::parse_from_str(&text, "%Y-%m-%dT%H:%M:%S%.f %#z")
         .or_else(|_| DateTime::parse_from_str(&text, "%Y-%m-%dT%H:%M %#z"))
-        .map(|it| it.naive_utc())
+        .map(|time| time.naive_utc())
         .or_else(|_| text.parse())
         .or_else(|_| NaiveDateTime::parse_from_str(&text, "%Y-%m-%dT%H:%M"))
         .or_else(|_| {
             text.parse()
-                .map(|it: NaiveDate| it.and_time(NaiveTime::MIN))
+                .map(|date: NaiveDate| date.and_time(NaiveTime::MIN))
         });
     Some(time.ok()?.and_utc().timestamp_millis())
 }
@@ -57,5 +57,6 @@ pub(super) fn date_ms(text: &str) -> Option<i64> {
 /// Recognises `20260131`, also with minutes or seconds.
 fn is_compact_date(digits: &str) -> bool {
     let time = NaiveDateTime::parse_from_str(&format!("{digits:0<14}"), "%Y%m%d%H%M%S");
-    matches!(digits.len(), 8 | 12 | 14) && time.is_ok_and(|it| (2000..2100).contains(&it.year()))
+    matches!(digits.len(), 8 | 12 | 14)
+        && time.is_ok_and(|time| (2000..2100).contains(&time.year()))
 }

@@ -30,7 +30,7 @@ pub fn size_bytes(text: &str) -> Result<i64, &'static str> {
         let factor = match &text[number.len()..] {
             "" | "B" if !number.contains('.') => 1,
             "KB" => 1000,
-            unit => SIZES.iter().find(|it| it.0 == unit)?.1,
+            unit => SIZES.iter().find(|size| size.0 == unit)?.1,
         };
         let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
         let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
@@ -49,7 +49,7 @@ pub fn rate_bytes(text: &str) -> Result<i64, &'static str> {
 
 /// Returns words such as `1 hour 30 minutes`.
 pub fn spell_duration(mut ms: i64) -> String {
-    let factors = TIMES.iter().map(|it| it.1).chain([1]);
+    let factors = TIMES.iter().map(|unit| unit.1).chain([1]);
     let mut parts = Vec::new();
     for (factor, unit) in factors.zip(["day", "hour", "minute", "second", "millisecond"]) {
         let number = ms / factor;
@@ -66,9 +66,9 @@ pub fn spell_duration(mut ms: i64) -> String {
 
 /// Returns words such as `2048 bytes (2 KiB)`.
 pub fn spell_size(bytes: i64) -> String {
-    let fitting = || SIZES.iter().filter(|it| bytes >= it.1);
+    let fitting = || SIZES.iter().filter(|unit| bytes >= unit.1);
     match (
-        fitting().find(|it| bytes % it.1 == 0 && bytes / it.1 < 10_000),
+        fitting().find(|unit| bytes % unit.1 == 0 && bytes / unit.1 < 10_000),
         fitting().next(),
     ) {
         (Some((unit, factor)), _) => format!("{bytes} bytes ({} {unit})", bytes / factor),

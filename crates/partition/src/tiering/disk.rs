@@ -86,11 +86,11 @@ impl Disk {
 
     /// Returns the un-tiered bytes, their budget, and the space that they could take on the whole disk.
     fn shares(&self, logs: &[LogSpace]) -> (u64, u64, u64) {
-        let untiered: u64 = logs.iter().map(|it| it.sealed + it.active).sum();
+        let untiered: u64 = logs.iter().map(|log| log.sealed + log.active).sum();
         // The logs also count the records that are not written yet.
         let own = self
             .used
-            .min(untiered + logs.iter().map(|it| it.copies).sum::<u64>());
+            .min(untiered + logs.iter().map(|log| log.copies).sum::<u64>());
         (
             untiered,
             self.watermark.saturating_sub(self.used - own),
@@ -107,27 +107,28 @@ impl Disk {
             return None;
         }
         let min_bytes = (most / 8 / logs.len() as u64).clamp(1, MIN_ROLL_BYTES);
-        let mut sizes: Vec<_> = logs.iter().map(|it| it.active).zip(0..).collect();
+        let mut sizes: Vec<_> = logs.iter().map(|log| log.active).zip(0..).collect();
         sizes.sort_unstable_by(|a, b| b.cmp(a));
-        let mut left: u64 = sizes.iter().map(|it| it.0).sum();
+        let mut left: u64 = sizes.iter().map(|size| size.0).sum();
         let is_crowded = self.is_crowded(budget);
         let largest = sizes.into_iter().take_while(|(bytes, _)| {
             let is_needed = left > allowed && (!is_crowded || *bytes >= min_bytes);
             left -= bytes;
             is_needed
         });
-        Some(largest.map(|it| it.1).collect())
+        Some(largest.map(|entry| entry.1).collect())
     }
 
     /// Returns the positions of the logs whose producers must wait, because their held segments
     /// would otherwise take the budget of all others.
     pub fn holds(&self, logs: &[LogSpace]) -> Vec<usize> {
         let budget = self.shares(logs).1;
-        let held = logs.iter().map(|it| it.held).sum::<u64>();
+        let held = logs.iter().map(|log| log.held).sum::<u64>();
         if budget > self.headroom() || held < self.headroom() / 2 {
             return Vec::new();
         }
-        let least = (held / 2 / logs.iter().filter(|it| it.held > 0).count().max(1) as u64).max(1);
+        let least =
+            (held / 2 / logs.iter().filter(|log| log.held > 0).count().max(1) as u64).max(1);
         (0..logs.len())
             .filter(|at| logs[*at].held >= least)
             .collect()
@@ -180,7 +181,7 @@ mod tests {
         let used = other
             + logs
                 .iter()
-                .map(|it| it.copies + it.sealed + it.active)
+                .map(|log| log.copies + log.sealed + log.active)
                 .sum::<u64>();
         Disk::new(used, total - used, 90)
     }
@@ -209,8 +210,8 @@ mod tests {
     #[test]
     fn only_logs_that_hold_much_of_a_crowded_disk_wait() {
         let holds = |other: u64, held: [u64; 3]| {
-            let logs = held.map(|it| LogSpace {
-                held: it * MIB,
+            let logs = held.map(|mebibytes| LogSpace {
+                held: mebibytes * MIB,
                 ..active(1)
             });
             disk(1000 * MIB, (other + held.iter().sum::<u64>()) * MIB, &logs).holds(&logs)
@@ -256,13 +257,14 @@ mod tests {
             } else {
                 sent + store_per_s / 10
             };
-            while let Some((at, bytes)) = queue.front().copied().filter(|it| it.1 <= sent) {
-                (logs[at].sealed, sent) = (logs[at].sealed - bytes, sent - bytes);
+            while let Some((at, bytes)) = queue.front().copied().filter(|upload| upload.1 <= sent) {
+                logs[at].sealed -= bytes;
+                sent -= bytes;
                 queue.pop_front();
             }
             let rate = throttle.bytes_per_s.unwrap_or(GIB).min(GIB);
             logs.iter_mut()
-                .for_each(|it| it.active += rate / 10 / count as u64);
+                .for_each(|log| log.active += rate / 10 / count as u64);
             rates.push(rate);
         }
         (

@@ -44,7 +44,11 @@ pub enum Leave {
 pub fn next(own: LogStarts, others: &[OtherReplica], is_confirmed: bool, is_short: bool) -> Leave {
     let in_sync = || others.iter().filter(|other| other.is_in_sync);
     if own.local <= own.stored {
-        let is_whole = |other: &OtherReplica| other.starts.is_some_and(|it| it.local <= it.stored);
+        let is_whole = |other: &OtherReplica| {
+            other
+                .starts
+                .is_some_and(|starts| starts.local <= starts.stored)
+        };
         return match in_sync().all(is_whole) {
             true => Leave::Purge,
             false => Leave::Wait,
@@ -55,7 +59,7 @@ pub fn next(own: LogStarts, others: &[OtherReplica], is_confirmed: bool, is_shor
     } else {
         own.stored
     };
-    let has_more = |other: &OtherReplica| other.starts.is_some_and(|it| it.local <= wanted);
+    let has_more = |other: &OtherReplica| other.starts.is_some_and(|starts| starts.local <= wanted);
     if in_sync().any(has_more) {
         return Leave::HandOver;
     }

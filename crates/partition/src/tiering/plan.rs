@@ -303,7 +303,7 @@ pub fn is_segment_due(
     let is_reached = |lag: i64, local_retention: i64, actual: i64| {
         let limit = [lag, local_retention]
             .into_iter()
-            .filter(|it| *it >= 0)
+            .filter(|limit| *limit >= 0)
             .min()?;
         Some(limit == 0 || actual >= limit)
     };

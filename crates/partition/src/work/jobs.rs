@@ -44,19 +44,21 @@ impl Jobs {
 
     /// Lets the next attempt show whether a failure is permanent. An outage may have caused it.
     pub fn forgive(&mut self, kind: Kind) {
-        self.change(kind, |it| {
-            it.failure.iter_mut().for_each(|it| it.is_permanent = false)
+        self.change(kind, |job| {
+            job.failure
+                .iter_mut()
+                .for_each(|failure| failure.is_permanent = false)
         });
     }
 
     /// Stops one kind of work until the role ends, because it would have broken an invariant.
     pub fn halt(&mut self, kind: Kind) {
-        self.change(kind, |it| it.is_halted = true);
+        self.change(kind, |job| job.is_halted = true);
     }
 
     /// Returns `true` after [`Jobs::halt`].
     pub fn is_halted(&self, kind: Kind) -> bool {
-        self.get(kind).is_some_and(|it| it.is_halted)
+        self.get(kind).is_some_and(|job| job.is_halted)
     }
 
     /// Returns the data of a kind of work.
@@ -66,15 +68,18 @@ impl Jobs {
 
     /// Replaces that data, and returns the old data.
     pub fn remember(&mut self, kind: Kind, memory: Option<Memory>) -> Option<Memory> {
-        self.change(kind, |it| std::mem::replace(&mut it.memory, memory))
+        self.change(kind, |job| std::mem::replace(&mut job.memory, memory))
     }
 
     pub(super) fn get(&self, kind: Kind) -> Option<&Job> {
-        self.0.iter().find(|it| it.0 == kind).map(|it| &it.1)
+        self.0
+            .iter()
+            .find(|entry| entry.0 == kind)
+            .map(|entry| &entry.1)
     }
 
     pub(super) fn change<T>(&mut self, kind: Kind, change: impl FnOnce(&mut Job) -> T) -> T {
-        let known = self.0.iter().position(|it| it.0 == kind);
+        let known = self.0.iter().position(|entry| entry.0 == kind);
         let mut job = known.map_or_else(Job::default, |at| self.0.swap_remove(at).1);
         let result = change(&mut job);
         if job.is_running || job.is_halted || job.failure.is_some() || job.memory.is_some() {

@@ -128,7 +128,7 @@ impl Lane {
         if self.running.contains_key(&key) || !self.may_start(jobs, now_ms) {
             return;
         }
-        let since_ms = self.unqueue(key).map_or(now_ms, |it| it.since_ms);
+        let since_ms = self.unqueue(key).map_or(now_ms, |queued| queued.since_ms);
         let is_overdue = now_ms - since_ms >= self.kind.max_wait_ms();
         let rank = if is_overdue { i64::MIN } else { need.rank };
         let queued = Queued {
@@ -143,18 +143,18 @@ impl Lane {
     /// If the partition is running, notes that it needs another look afterwards, and returns `true`.
     pub fn repeat(&mut self, key: Key) -> bool {
         let running = self.running.get_mut(&key);
-        running.map(|it| it.must_repeat = true).is_some()
+        running.map(|job| job.must_repeat = true).is_some()
     }
 
     /// Takes the next partition from the queue, and says whether its job is heavy.
     pub fn pop(&mut self, room: Room) -> Option<(Key, bool)> {
-        let heavy_jobs = self.running.values().filter(|it| it.is_heavy).count();
+        let heavy_jobs = self.running.values().filter(|job| job.is_heavy).count();
         let [light, heavy] = self.queues.each_ref().map(BTreeSet::first);
         let heavy = heavy.filter(|_| heavy_jobs < room.heavy_jobs);
         let first = light.into_iter().chain(heavy).min();
         let (key, is_heavy) = first
             .filter(|_| self.running.len() < room.jobs)
-            .map(|it| (it.key, Some(it) == heavy))?;
+            .map(|queued| (queued.key, Some(queued) == heavy))?;
         self.unqueue(key);
         Some((key, is_heavy))
     }
@@ -163,7 +163,7 @@ impl Lane {
     pub fn begin(&mut self, key: Key, is_heavy: bool, jobs: &mut Jobs, now_ms: i64) -> bool {
         let may_start = self.may_start(jobs, now_ms);
         if may_start {
-            jobs.change(self.kind, |it| it.is_running = true);
+            jobs.change(self.kind, |job| job.is_running = true);
             let must_repeat = false;
             self.running.insert(
                 key,
@@ -186,10 +186,11 @@ impl Lane {
         now_ms: i64,
         random: u32,
     ) -> bool {
-        let must_repeat = self.running.remove(&key).is_some_and(|it| it.must_repeat);
+        let must_repeat = self.running.remove(&key).is_some_and(|job| job.must_repeat);
         let kind = self.kind;
         let recoveries = &mut self.recoveries;
-        let Some(jobs) = jobs.filter(|it| it.get(kind).is_some_and(|it| it.is_running)) else {
+        let Some(jobs) = jobs.filter(|jobs| jobs.get(kind).is_some_and(|job| job.is_running))
+        else {
             return must_repeat;
         };
         jobs.change(kind, |job| {
@@ -200,7 +201,7 @@ impl Lane {
                     if job
                         .failure
                         .take()
-                        .is_some_and(|it| it.recoveries == *recoveries)
+                        .is_some_and(|failure| failure.recoveries == *recoveries)
                     {
                         *recoveries = recoveries.wrapping_add(1);
                     }
@@ -208,10 +209,12 @@ impl Lane {
                 }
                 Outcome::Inconclusive { has_more } => return has_more || must_repeat,
                 Outcome::Failed { is_permanent, .. } => {
-                    let attempts = job.failure.map_or(1, |it| it.attempts.saturating_add(1));
+                    let attempts = job
+                        .failure
+                        .map_or(1, |failure| failure.attempts.saturating_add(1));
                     job.failure = Some(Failure {
                         attempts,
-                        since_ms: job.failure.map_or(now_ms, |it| it.since_ms),
+                        since_ms: job.failure.map_or(now_ms, |failure| failure.since_ms),
                         retry_ms: now_ms + kind.backoff_ms(attempts, is_permanent, random),
                         is_permanent,
                         recoveries: *recoveries,
@@ -235,9 +238,10 @@ impl Lane {
 
     fn may_start(&self, jobs: &Jobs, now_ms: i64) -> bool {
         // A damaged chain stays damaged when the store is back, and each attempt downloads it.
-        let is_own = |it: Failure| it.is_permanent && self.kind == Kind::Compaction;
-        let is_waiting =
-            |it: Failure| now_ms < it.retry_ms && (it.recoveries == self.recoveries || is_own(it));
+        let is_own = |failure: Failure| failure.is_permanent && self.kind == Kind::Compaction;
+        let is_waiting = |failure: Failure| {
+            now_ms < failure.retry_ms && (failure.recoveries == self.recoveries || is_own(failure))
+        };
         !jobs.is_halted(self.kind) && !jobs.failure(self.kind).is_some_and(is_waiting)
     }
 

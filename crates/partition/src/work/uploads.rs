@@ -81,7 +81,8 @@ impl Uploads {
         let start = self.window_start;
         if now_ms - start.ms >= WINDOW_MS {
             let bytes = load.appended_bytes - start.load.appended_bytes;
-            (self.append_rate, self.window_start) = (rate(bytes, now_ms - start.ms), self.now);
+            self.append_rate = rate(bytes, now_ms - start.ms);
+            self.window_start = self.now;
         }
     }
 
@@ -330,7 +331,8 @@ mod tests {
             [1, 3, 9].map(|turns| uploads.ranges(8, turns, false, &pressures)),
             [8, 3, 1]
         );
-        (uploads.append_rate, uploads.upload_rate) = (60, Some(30));
+        uploads.append_rate = 60;
+        uploads.upload_rate = Some(30);
         uploads.observe_backlog([(1, 1000); 2].into_iter());
         assert_eq!(
             [false, true].map(|is_demanded| uploads.ranges(8, 1, is_demanded, &pressures)),

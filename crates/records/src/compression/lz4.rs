@@ -34,7 +34,7 @@ const FLAG_DICTIONARY: u8 = 1;
 pub(crate) fn with_right_checksum(frame: &[u8]) -> Vec<u8> {
     let has_size = frame
         .get(MAGIC.len())
-        .is_some_and(|it| it & FLAG_CONTENT_SIZE != 0);
+        .is_some_and(|flags| flags & FLAG_CONTENT_SIZE != 0);
     let end = MAGIC.len() + 2 + 8 * usize::from(has_size);
     let mut frame = frame.to_vec();
     let hash = XxHash32::oneshot(SEED, frame.get(MAGIC.len()..end).unwrap_or_default());
@@ -220,7 +220,9 @@ mod tests {
             let frame = [&MAGIC[..], &[0x64, 0x40, 0xA7], &sum.to_le_bytes()].concat();
             for piece in [1, 3, 15, 16, 17, 100] {
                 let mut decoder = Decoder::new(&frame).ok().unwrap();
-                input.chunks(piece).for_each(|it| decoder.track_output(it));
+                input
+                    .chunks(piece)
+                    .for_each(|chunk| decoder.track_output(chunk));
                 assert!(decoder.check_end().is_ok());
             }
         }

@@ -82,28 +82,44 @@ fn pieces_continue_only_while_they_are_the_beginning_of_the_log() {
     type Change = fn(&mut Facts);
     let cases: [(Content, Change, bool); 7] = [
         (Content::Untiered, |_| (), true),
-        (Content::Untiered, |it| it.resumed_epoch = Some(4), false),
         (
             Content::Untiered,
-            |it| (it.active_base, it.waited_ms) = (40, 1000),
+            |facts| facts.resumed_epoch = Some(4),
+            false,
+        ),
+        (
+            Content::Untiered,
+            |facts| {
+                facts.active_base = 40;
+                facts.waited_ms = 1000;
+            },
             true,
         ),
         (
             Content::Compacted,
-            |it| (it.active_base, it.waited_ms) = (40, 1000),
+            |facts| {
+                facts.active_base = 40;
+                facts.waited_ms = 1000;
+            },
             false,
         ),
         (
             Content::Compacted,
-            |it| (it.active_base, it.waited_ms) = (40, 999),
+            |facts| {
+                facts.active_base = 40;
+                facts.waited_ms = 999;
+            },
             true,
         ),
         (
             Content::Compacted,
-            |it| (it.active_base, it.waited_ms) = (30, 1000),
+            |facts| {
+                facts.active_base = 30;
+                facts.waited_ms = 1000;
+            },
             true,
         ),
-        (Content::Compacted, |it| it.has_erasure = true, false),
+        (Content::Compacted, |facts| facts.has_erasure = true, false),
     ];
     for (content, change, is_continued) in cases {
         let mut facts = facts();
@@ -171,7 +187,7 @@ fn a_join_replaces_pieces_only_with_all_their_records() {
         (joined.joined_from, summary(&joined)),
         (Some(20), (true, 20..50, false))
     );
-    let drop_records = |it: &mut Facts| it.local_start = 30;
+    let drop_records = |facts: &mut Facts| facts.local_start = 30;
     for update in [
         run(&resume, facts(), 20, |_| ()),
         run(&resume, facts(), -1, drop_records),
@@ -187,16 +203,18 @@ fn a_join_replaces_pieces_only_with_all_their_records() {
 #[test]
 fn records_may_leave_the_disk_during_the_export() {
     let resume = exported(Content::Untiered).resume(0);
-    let tiered = run(&resume, facts(), -1, |it| {
-        (it.tiered_end, it.local_start) = (40, 40)
+    let tiered = run(&resume, facts(), -1, |facts| {
+        facts.tiered_end = 40;
+        facts.local_start = 40;
     })
     .unwrap();
     assert_eq!(
         (tiered.log.tiered_end, summary(&tiered)),
         (40, (true, 40..50, false))
     );
-    let deleted = run(&resume, facts(), -1, |it| {
-        (it.log_start, it.local_start) = (40, 40)
+    let deleted = run(&resume, facts(), -1, |facts| {
+        facts.log_start = 40;
+        facts.local_start = 40;
     })
     .unwrap();
     assert_eq!(summary(&deleted), (true, 0..0, true));
@@ -211,7 +229,7 @@ fn a_deposed_leader_a_short_store_and_a_late_backlog_skip_the_partition() {
     };
     assert!(run(&resume, backlog, -1, |_| ()).is_ok());
     for skipped in [
-        run(&resume, facts(), -1, |it| it.is_deposed = true),
+        run(&resume, facts(), -1, |facts| facts.is_deposed = true),
         run(
             &resume,
             Facts {
@@ -253,45 +271,48 @@ fn a_wrong_update_breaks_an_invariant() {
             on_exporter.err(),
         )
     };
-    let misplaced = |it: Range<Offset>| {
+    let misplaced = |offsets: Range<Offset>| {
         (
-            Some(Violation::Misplaced(it.clone())),
-            Some(Violation::Misplaced(it)),
+            Some(Violation::Misplaced(offsets.clone())),
+            Some(Violation::Misplaced(offsets)),
         )
     };
     assert_eq!(check(|_| ()), (None, None));
     assert_eq!(
-        check(|it| it.log.pieces[0] = piece(29..50)),
+        check(|update| update.log.pieces[0] = piece(29..50)),
         misplaced(29..50)
     );
     assert_eq!(
-        check(|it| it.log.pieces[0] = piece(30..51)),
+        check(|update| update.log.pieces[0] = piece(30..51)),
         misplaced(30..51)
     );
     assert_eq!(
-        check(|it| it.log.pieces[0] = piece(31..50)).0,
+        check(|update| update.log.pieces[0] = piece(31..50)).0,
         Some(Violation::Incomplete(30..31))
     );
     assert_eq!(
-        check(|it| it.log.pieces[0] = piece(30..49)).0,
+        check(|update| update.log.pieces[0] = piece(30..49)).0,
         Some(Violation::Incomplete(49..50))
     );
     assert_eq!(
-        check(|it| it.is_continued = false).0,
+        check(|update| update.is_continued = false).0,
         Some(Violation::Incomplete(10..30))
     );
     assert_eq!(
-        check(|it| it.joined_from = Some(20)).0,
+        check(|update| update.joined_from = Some(20)).0,
         Some(Violation::Incomplete(20..30))
     );
-    let shorten = |it: &mut Update| (it.is_continued, it.log.stale_since_ms) = (false, Some(0));
+    let shorten = |update: &mut Update| {
+        update.is_continued = false;
+        update.log.stale_since_ms = Some(0);
+    };
     assert_eq!(check(shorten).0, Some(Violation::Shortened(10..30)));
     assert_eq!(
-        check(|it| it.log.pieces[0].object.cut = 7).1,
+        check(|update| update.log.pieces[0].object.cut = 7).1,
         Some(Violation::Foreign(30..50))
     );
     assert_eq!(
-        check(|it| it.log.pieces[0].position = 41).1,
+        check(|update| update.log.pieces[0].position = 41).1,
         Some(Violation::Foreign(30..50))
     );
 }

@@ -55,19 +55,20 @@ impl Packs {
 /// Takes the next cut. Returns the number of its new objects.
 fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
     let joins = Joins::after(cut);
-    (cut.number, cut.taken_ms) = (cut.number + 1, cut.taken_ms + INTERVAL_MS);
+    cut.number += 1;
+    cut.taken_ms += INTERVAL_MS;
     let mut packs = Packs(cut.number, Vec::new());
     let is_tiered = cut.number.is_multiple_of(cuts_per_upload);
     let planned = (0..).zip(cut.logs_mut()).map(|(index, log)| {
         let join = joins.of(TOPIC, index, log);
         (
-            (index % 3, join.map(|it| it.generation)),
-            join.map(|it| it.from),
+            (index % 3, join.map(|join| join.generation)),
+            join.map(|join| join.from),
             log,
         )
     });
     let mut planned: Vec<_> = planned.collect();
-    planned.sort_by_key(|it| it.0);
+    planned.sort_by_key(|plan| plan.0);
     for pack in planned.chunk_by_mut(|a, b| a.0 == b.0) {
         packs.begin();
         for (_, joined_from, old) in pack {
@@ -96,24 +97,26 @@ fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
             assert_eq!(old.bytes() as i64, (end_offset - tiered_end) * RECORD_BYTES);
         }
     }
-    cut.objects.extend(packs.1.iter().map(|it| (it.id, *it)));
+    cut.objects
+        .extend(packs.1.iter().map(|object| (object.id, *object)));
     cut.drop_unused_objects();
     let moved: HashSet<_> = select(cut, &HashSet::new(), MAX_BYTES)
         .iter()
-        .map(|it| it.id)
+        .map(|object| object.id)
         .collect();
     packs.begin();
     for log in cut.logs_mut().filter(|_| !moved.is_empty()) {
-        for it in std::mem::take(&mut log.pieces) {
-            log.push(if moved.contains(&it.object) {
-                packs.add(it.base_offset..it.next_offset)
+        for piece in std::mem::take(&mut log.pieces) {
+            log.push(if moved.contains(&piece.object) {
+                packs.add(piece.base_offset..piece.next_offset)
             } else {
-                it
+                piece
             });
         }
     }
-    packs.1.retain(|it| it.bytes > 0);
-    cut.objects.extend(packs.1.iter().map(|it| (it.id, *it)));
+    packs.1.retain(|object| object.bytes > 0);
+    cut.objects
+        .extend(packs.1.iter().map(|object| (object.id, *object)));
     cut.objects.retain(|id, _| !moved.contains(id));
     packs.1.len()
 }
@@ -133,7 +136,7 @@ fn simulate(partitions: i64, records: i64, cuts_per_upload: u64, cuts: usize) ->
     let mut stored = 0;
     for _ in 0..cuts {
         objects += advance(&mut cut, records, cuts_per_upload);
-        stored += cut.objects.values().map(|it| it.bytes).sum::<u64>();
+        stored += cut.objects.values().map(|object| object.bytes).sum::<u64>();
         largest = largest.max(cut.encode().len());
     }
     let objects = objects as f64 / cuts as f64;
@@ -173,7 +176,10 @@ fn a_join_never_replaces_records_that_it_lacks() {
     let covers = |tiered_end, ranges: &[(i64, i64)]| {
         let mut packs = Packs(1, Vec::new());
         packs.begin();
-        let pieces = ranges.iter().map(|it| packs.add(it.0..it.1)).collect();
+        let pieces = ranges
+            .iter()
+            .map(|range| packs.add(range.0..range.1))
+            .collect();
         let new = ExportedLog {
             tiered_end,
             pieces,

@@ -45,7 +45,11 @@ async fn a_kept_cut_keeps_its_objects_until_it_is_removed() {
     kept.remove(1).await.unwrap();
     catalogue.sweep(&cut, i64::MAX).await.unwrap();
     let left = catalogue.list_objects().await.unwrap();
-    assert!(better.all_objects().all(|it| !left.contains(&it.id)));
+    assert!(
+        better
+            .all_objects()
+            .all(|object| !left.contains(&object.id))
+    );
 }
 
 // H-4

@@ -36,7 +36,7 @@ impl Extent {
         Self {
             log_start_offset,
             tail_start,
-            end_offset: pieces.last().map_or(tail_start, |it| it.next_offset),
+            end_offset: pieces.last().map_or(tail_start, |piece| piece.next_offset),
             pieces,
             has_hole: layout.is_damaged,
         }

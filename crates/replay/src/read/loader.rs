@@ -50,8 +50,11 @@ impl Loader {
         must_refresh: bool,
     ) -> Result<View, ReadError> {
         self.open_chain(exported.log, must_refresh).await?;
-        let manifest = self.chain.as_ref().map(|it| it.view());
-        if manifest.as_ref().is_some_and(|it| it.manifest().deleted) {
+        let manifest = self.chain.as_ref().map(|chain| chain.view());
+        if manifest
+            .as_ref()
+            .is_some_and(|manifest| manifest.manifest().deleted)
+        {
             return Err(ReadError::Deleted);
         }
         let extent = extent(exported.log, manifest.as_ref());
@@ -60,15 +63,19 @@ impl Loader {
         let outlines = extent
             .pieces
             .iter()
-            .filter_map(|it| self.outlines.get(&key(it)));
+            .filter_map(|piece| self.outlines.get(&key(piece)));
         let tail = Tail::new(extent.tail_start, &open, outlines);
         let tiered = manifest.iter().flat_map(ManifestView::leader_epochs);
         let mut epochs: Vec<_> = tiered
-            .filter(|it| it.start_offset < extent.tail_start)
-            .map(|it| (it.epoch, it.start_offset))
+            .filter(|start| start.start_offset < extent.tail_start)
+            .map(|start| (start.epoch, start.start_offset))
             .collect();
-        let last_tiered = epochs.last().map(|it| it.0);
-        epochs.extend(tail.epochs.iter().filter(|it| Some(it.0) > last_tiered));
+        let last_tiered = epochs.last().map(|start| start.0);
+        epochs.extend(
+            tail.epochs
+                .iter()
+                .filter(|start| Some(start.0) > last_tiered),
+        );
         Ok(View {
             source_end: exported.log.end_offset.max(extent.end_offset),
             extent,
@@ -78,7 +85,7 @@ impl Loader {
             epochs: LeaderEpochs::new(epochs),
             leader_epoch: exported.leader_epoch,
             hidden_end: exported.hidden_end,
-            manifest: manifest.map_or(0, |it| it.manifest().number),
+            manifest: manifest.map_or(0, |manifest| manifest.manifest().number),
         })
     }
 
@@ -119,9 +126,13 @@ impl Loader {
         self.outlines.retain(|key, _| keys.contains(key));
         let mut new = wanted.to_vec();
         let pieces = &self.pieces;
-        new.retain(|it| !self.outlines.contains_key(&key(it)));
-        let reads = stream::iter(new)
-            .map(|piece| async move { pieces.outline(&piece).await.map(|it| (key(&piece), it)) });
+        new.retain(|piece| !self.outlines.contains_key(&key(piece)));
+        let reads = stream::iter(new).map(|piece| async move {
+            pieces
+                .outline(&piece)
+                .await
+                .map(|outline| (key(&piece), outline))
+        });
         let mut reads = reads.buffer_unordered(PARALLEL_PIECES);
         while let Some((key, outline)) = reads.try_next().await? {
             self.outlines.insert(key, outline);
@@ -134,7 +145,7 @@ fn extent(log: &ExportedLog, manifest: Option<&ManifestView>) -> Extent {
     Extent::of(
         log,
         manifest
-            .map(|it| ChainRange::of(it, log))
+            .map(|manifest| ChainRange::of(manifest, log))
             .unwrap_or_default(),
     )
 }

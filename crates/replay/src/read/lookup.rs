@@ -47,10 +47,10 @@ pub(super) async fn list_offset(
         ListOffsetsTimestamp::At(timestamp) => at_time(view, timestamp, start).await?,
         ListOffsetsTimestamp::MaxTimestamp => max_timestamp(view, start).await?,
     };
-    let found = found.filter(|it| it.offset < visible.upper);
-    Ok(found.map_or(NONE, |it| OffsetLookup {
-        timestamp: it.timestamp,
-        ..at(it.offset)
+    let found = found.filter(|position| position.offset < visible.upper);
+    Ok(found.map_or(NONE, |position| OffsetLookup {
+        timestamp: position.timestamp,
+        ..at(position.offset)
     }))
 }
 
@@ -72,10 +72,11 @@ async fn at_time(
         let first = move |batches: Vec<Batch>| {
             let mut late = batches
                 .iter()
-                .filter(|it| it.header().max_timestamp >= timestamp);
-            late.find_map(|it| {
-                first_record_at_or_after(it, timestamp, from, MAX_LOOKUP_BYTES)
-                    .unwrap_or_else(|_| Some(RecordPosition::first_from_header(&it.header(), from)))
+                .filter(|batch| batch.header().max_timestamp >= timestamp);
+            late.find_map(|batch| {
+                first_record_at_or_after(batch, timestamp, from, MAX_LOOKUP_BYTES).unwrap_or_else(
+                    |_| Some(RecordPosition::first_from_header(&batch.header(), from)),
+                )
             })
         };
         if let Some(found) = search(view, slice, from, first).await? {
@@ -92,10 +93,10 @@ async fn max_timestamp(view: &View, from: Offset) -> Result<Option<RecordPositio
         None => None,
     };
     let from = from.max(view.extent.tail_start);
-    let rank = |it: &RecordPosition| (it.timestamp, Reverse(it.offset));
+    let rank = |position: &RecordPosition| (position.timestamp, Reverse(position.offset));
     let mut slices = view.tail.slices_from(from).to_vec();
     // A slice's maximum can belong to a deleted record, so the best slice may not be enough.
-    slices.sort_by_key(|it| Reverse(it.max_timestamp));
+    slices.sort_by_key(|slice| Reverse(slice.max_timestamp));
     for slice in &slices {
         if slice.max_timestamp < 0
             || best.as_ref().map(rank)
@@ -104,9 +105,9 @@ async fn max_timestamp(view: &View, from: Offset) -> Result<Option<RecordPositio
             break;
         }
         let newest = move |batches: Vec<Batch>| {
-            let each = batches.iter().filter_map(|it| {
-                max_timestamp_record(it, from, MAX_LOOKUP_BYTES).unwrap_or_else(|_| {
-                    Some(RecordPosition::max_timestamp_from_header(&it.header()))
+            let each = batches.iter().filter_map(|batch| {
+                max_timestamp_record(batch, from, MAX_LOOKUP_BYTES).unwrap_or_else(|_| {
+                    Some(RecordPosition::max_timestamp_from_header(&batch.header()))
                 })
             });
             each.max_by_key(rank)
@@ -126,7 +127,7 @@ async fn search(
 ) -> Result<Option<RecordPosition>, ReadError> {
     let bytes = view.pieces.slice(slice.piece).await?;
     let found = view.pieces.background.run("search a piece", async move {
-        let later = headers(&bytes).filter(|it| it.0.next_offset() > from);
+        let later = headers(&bytes).filter(|batch| batch.0.next_offset() > from);
         let batches = later.flat_map(|(header, at)| {
             Batch::from_bytes(bytes.slice(at..at + header.size_in_bytes()))
         });

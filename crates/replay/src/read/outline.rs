@@ -54,7 +54,7 @@ impl Outline {
                 if let Some(marker) = marker {
                     let first_offset = open
                         .remove(&producer_id)
-                        .and_then(|it: Span| it.first_offset);
+                        .and_then(|span: Span| span.first_offset);
                     outline.spans.push(Span {
                         producer_id,
                         first_offset,
@@ -73,13 +73,13 @@ impl Outline {
             }
         }
         outline.spans.extend(open.into_values());
-        outline.spans.sort_by_key(|it| it.last_offset);
+        outline.spans.sort_by_key(|span| span.last_offset);
         Ok(outline)
     }
 
     fn add(&mut self, whole: &Piece, header: &BatchHeader) {
         let epoch = header.partition_leader_epoch;
-        if self.epochs.last().is_none_or(|it| it.0 != epoch) {
+        if self.epochs.last().is_none_or(|start| start.0 != epoch) {
             self.epochs.push((epoch, header.base_offset));
         }
         let bytes = header.size_in_bytes() as u64;

@@ -187,7 +187,7 @@ impl ReplayedPartition {
         if view
             .chain
             .as_ref()
-            .is_some_and(|it| it.view().manifest().cleaned_end() > 0)
+            .is_some_and(|chain| chain.view().manifest().cleaned_end() > 0)
         {
             paced = paced.min(MAX_COMPACTED_AGE);
         }
@@ -212,7 +212,8 @@ impl ReplayedPartition {
                 .ok_or(PartitionError::Unknown)?;
             let result = loader.load(exported, must_refresh).await;
             if attempt < ATTEMPTS && result.as_ref().is_err_and(ReadError::may_be_outdated) {
-                (attempt, must_refresh) = (attempt + 1, true);
+                attempt += 1;
+                must_refresh = true;
                 self.poll().await;
                 continue;
             }
@@ -222,7 +223,7 @@ impl ReplayedPartition {
             let refreshed = loaded
                 .as_ref()
                 .filter(|_| !must_refresh)
-                .map_or(at, |it| it.refreshed);
+                .map_or(at, |previous| previous.refreshed);
             *loaded = Some(Loaded {
                 view: view.clone(),
                 at,

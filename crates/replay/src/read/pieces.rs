@@ -65,7 +65,7 @@ impl Pieces {
         let mut rest = &batches[..];
         for slice in &outline.slices {
             let count =
-                rest.partition_point(|it| it.header().base_offset < slice.piece.next_offset);
+                rest.partition_point(|batch| batch.header().base_offset < slice.piece.next_offset);
             let (own, later) = rest.split_at(count);
             let ready = future::ready(Ok(joined(own))).boxed().shared();
             self.cache.lock().insert(key(&slice.piece), ready);
@@ -78,7 +78,7 @@ impl Pieces {
     pub(super) fn slice(self: &Arc<Self>, piece: Piece) -> Download {
         let mut cache = self.cache.lock();
         let known = cache.slices.get(&key(&piece));
-        if let Some(known) = known.filter(|it| it.peek().is_none_or(Result::is_ok)) {
+        if let Some(known) = known.filter(|download| download.peek().is_none_or(Result::is_ok)) {
             return known.clone();
         }
         let own = Arc::clone(self);
@@ -86,8 +86,9 @@ impl Pieces {
             let _memory = own.reserve(&piece).await;
             Ok(joined(&own.catalogue.get_piece(&piece).await?))
         });
-        let result = task.join().map(|it| {
-            it.and_then(Result::ok)
+        let result = task.join().map(|outcome| {
+            outcome
+                .and_then(Result::ok)
                 .unwrap_or_else(|| Err(Arc::new(RecoveryError::Cancelled)))
         });
         let download = result.boxed().shared();

@@ -34,10 +34,14 @@ impl Tail {
                 outline
                     .slices
                     .iter()
-                    .filter(|it| it.piece.next_offset > start),
+                    .filter(|slice| slice.piece.next_offset > start),
             );
             tail.epochs.extend(&outline.epochs);
-            for span in outline.spans.iter().filter(|it| it.last_offset >= start) {
+            for span in outline
+                .spans
+                .iter()
+                .filter(|span| span.last_offset >= start)
+            {
                 let producer_id = span.producer_id;
                 match (
                     open.remove(&producer_id).or(span.first_offset),
@@ -55,7 +59,7 @@ impl Tail {
                 }
             }
         }
-        tail.epochs.dedup_by_key(|it| it.0);
+        tail.epochs.dedup_by_key(|start| start.0);
         tail.first_unstable = open.into_values().min();
         tail
     }
@@ -65,15 +69,17 @@ impl Tail {
         self.slices
             .split_at(
                 self.slices
-                    .partition_point(|it| it.piece.next_offset <= offset),
+                    .partition_point(|slice| slice.piece.next_offset <= offset),
             )
             .1
     }
 
     /// Returns the transactions that overlap `offsets`, and have their abort marker in the tail.
     pub(super) fn aborted(&self, offsets: Range<Offset>) -> impl Iterator<Item = Aborted> {
-        let earlier = self.aborted.partition_point(|it| it.0 < offsets.start);
-        let later = self.aborted.iter().skip(earlier).map(|it| it.1);
-        later.filter(move |it| it.first_offset < offsets.end)
+        let earlier = self
+            .aborted
+            .partition_point(|abort| abort.0 < offsets.start);
+        let later = self.aborted.iter().skip(earlier).map(|abort| abort.1);
+        later.filter(move |transaction| transaction.first_offset < offsets.end)
     }
 }

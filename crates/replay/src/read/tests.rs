@@ -62,7 +62,7 @@ proptest! {
         (from, length) in (0..30usize, 1..9i64),
     ) {
         let batches: Vec<_> = events.iter().zip(0..).map(|(&(producer, marker), at)| batch(producer, marker, at, b"v")).collect();
-        let outline = |it: &[Batch]| Outline::of(&piece(it[0].header().base_offset, 0), it).unwrap();
+        let outline = |batches: &[Batch]| Outline::of(&piece(batches[0].header().base_offset, 0), batches).unwrap();
         let outlines: Vec<_> = batches.chunks(per_piece).skip(tiered / per_piece).map(outline).collect();
         let open: Vec<_> = open_after(&events[..tiered]).into_iter().collect();
         let tail = Tail::new(tiered as Offset, &open, outlines.iter());
@@ -71,8 +71,8 @@ proptest! {
         let read = from as Offset..from as Offset + length;
         let aborts = (from.max(tiered)..30).filter(|at| events[*at].1 == Some(false));
         let aborts = aborts.filter_map(|at| open_after(&events[..at]).remove_entry(&events[at].0));
-        let expected: Vec<_> = aborts.filter(|it| it.1 < read.end).collect();
-        let found: Vec<_> = tail.aborted(read).map(|it| (it.producer_id, it.first_offset)).collect();
+        let expected: Vec<_> = aborts.filter(|transaction| transaction.1 < read.end).collect();
+        let found: Vec<_> = tail.aborted(read).map(|transaction| (transaction.producer_id, transaction.first_offset)).collect();
         assert_eq!(found, expected);
     }
 }
@@ -84,7 +84,7 @@ fn slices_cover_the_gaps_of_a_compacted_piece() {
     let slices = Outline::of(&piece(10, 20), &batches).unwrap().slices;
     let found: Vec<_> = slices
         .iter()
-        .map(|it| (it.piece, it.max_timestamp))
+        .map(|slice| (slice.piece, slice.max_timestamp))
         .collect();
     let first = Piece {
         bytes: 2 * size,
@@ -109,7 +109,7 @@ fn pieces_count_only_if_they_continue_the_chain() {
         ..ExportedLog::default()
     };
     let extent = |log_start_offset, end_offset, epoch| {
-        let it = Extent::of(
+        let extent = Extent::of(
             &log,
             ChainRange {
                 log_start_offset,
@@ -117,7 +117,12 @@ fn pieces_count_only_if_they_continue_the_chain() {
                 shared_epoch: epoch,
             },
         );
-        (it.tail_start, it.pieces.len(), it.end_offset, it.has_hole)
+        (
+            extent.tail_start,
+            extent.pieces.len(),
+            extent.end_offset,
+            extent.has_hole,
+        )
     };
     assert_eq!(extent(0, Some(10), Some(1)), (10, 2, 30, false));
     assert_eq!(extent(0, Some(25), Some(2)), (25, 1, 30, false));

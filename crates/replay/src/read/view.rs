@@ -198,7 +198,7 @@ impl View {
                 slice => slice?,
             };
             let mut taken: Option<Range<usize>> = None;
-            let mut batches = headers(&slice).filter(|it| it.0.next_offset() > offsets.start);
+            let mut batches = headers(&slice).filter(|batch| batch.0.next_offset() > offsets.start);
             let has_room = batches.all(|(header, position)| {
                 let size = header.size_in_bytes();
                 let fits =
@@ -255,12 +255,14 @@ impl Prepared<'_> {
             if chain.view().manifest().number != manifest {
                 return Err(ReadError::Changed);
             }
-            aborted.extend(tiered.iter().map(|it| Aborted {
-                first_offset: it.first_offset,
-                producer_id: it.producer_id,
+            aborted.extend(tiered.iter().map(|transaction| Aborted {
+                first_offset: transaction.first_offset,
+                producer_id: transaction.producer_id,
             }));
         }
-        aborted.sort_unstable_by_key(|it| (it.first_offset, it.producer_id));
+        aborted.sort_unstable_by_key(|transaction| {
+            (transaction.first_offset, transaction.producer_id)
+        });
         aborted.dedup();
         Ok((read, aborted))
     }

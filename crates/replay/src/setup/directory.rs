@@ -17,7 +17,7 @@ const HAS_SEEN_ACLS: &str = "replay-enforces-acls";
 
 /// Returns `true` if a replay broker has used this metadata directory.
 pub fn is_replay_directory(dir: &Path) -> bool {
-    names(dir).is_ok_and(|names| names.iter().any(|it| it.starts_with(SOURCE)))
+    names(dir).is_ok_and(|names| names.iter().any(|name| name.starts_with(SOURCE)))
 }
 
 /// The metadata directory of a replay broker, as it was at the start.
@@ -35,7 +35,7 @@ impl Directory {
     pub(crate) fn read(config: &BrokerConfig) -> Result<Self, ReplayError> {
         let path = config.metadata_log_dir.clone();
         let found = names(&path)?;
-        let source = found.iter().find_map(|it| it.strip_prefix(SOURCE));
+        let source = found.iter().find_map(|name| name.strip_prefix(SOURCE));
         let bucket = config.store_url.strip_prefix("file://");
         for dir in config.log_dirs.iter().chain([&path, &config.cache_dir]) {
             let why = if bucket.is_some_and(|bucket| dir.starts_with(bucket)) {
@@ -43,7 +43,7 @@ impl Directory {
             } else if source.is_none()
                 && names(dir)?
                     .iter()
-                    .any(|it| it != "lost+found" && !path.starts_with(dir.join(it)))
+                    .any(|name| name != "lost+found" && !path.starts_with(dir.join(name)))
             {
                 "holds data that is not a replay broker's"
             } else {
@@ -56,7 +56,7 @@ impl Directory {
         }
         Ok(Self {
             source: source.map(str::to_owned),
-            has_seen_acls: found.iter().any(|it| it == HAS_SEEN_ACLS),
+            has_seen_acls: found.iter().any(|name| name == HAS_SEEN_ACLS),
             path,
         })
     }

@@ -66,7 +66,7 @@ fn rule(mut rest: &str) -> Result<Acl, String> {
     if user.is_empty()
         || user != "*" && user.ends_with(['*', '"', ',', ';'])
         || user.contains("User:")
-        || user.split_whitespace().any(|it| it.starts_with('#'))
+        || user.split_whitespace().any(|word| word.starts_with('#'))
     {
         return Err(format!(
             "'{rest}' is not one principal, such as User:alice or User:*"
@@ -88,9 +88,11 @@ fn rule(mut rest: &str) -> Result<Acl, String> {
 }
 
 fn one_of<T: Copy>(word: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, String> {
-    let found = all.iter().find(|it| name(**it).eq_ignore_ascii_case(word));
+    let found = all
+        .iter()
+        .find(|choice| name(**choice).eq_ignore_ascii_case(word));
     found.copied().ok_or_else(|| {
-        let names: Vec<_> = all.iter().map(|it| name(*it)).collect();
+        let names: Vec<_> = all.iter().map(|choice| name(*choice)).collect();
         format!("'{word}' is not one of {}", names.join(", "))
     })
 }

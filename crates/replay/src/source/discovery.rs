@@ -24,7 +24,11 @@ pub(crate) async fn choose_cluster(
         Err(error) if error.is_denied() => Vec::new(),
         found => found?,
     };
-    let has = |found: &[String]| found.iter().any(|it| id.is_none_or(|id| it == id));
+    let has = |found: &[String]| {
+        found
+            .iter()
+            .any(|candidate| id.is_none_or(|id| candidate == id))
+    };
     if !has(&found) {
         found = all_clusters(bucket).await?;
     }
@@ -45,16 +49,20 @@ pub(crate) async fn choose_cluster(
 /// Each key of a cluster starts with four hex digits and its id.
 async fn all_clusters(bucket: &Bucket) -> Result<Vec<String>, ReplayError> {
     let mut hashes = bucket.list_children("").await?.prefixes;
-    hashes.retain(|name| name.len() == 4 && name.bytes().all(|it| it.is_ascii_hexdigit()));
-    let listings = stream::iter(hashes)
-        .map(|hash| async move { bucket.list_children(&hash).await.map(|it| it.prefixes) });
+    hashes.retain(|name| name.len() == 4 && name.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let listings = stream::iter(hashes).map(|hash| async move {
+        bucket
+            .list_children(&hash)
+            .await
+            .map(|listing| listing.prefixes)
+    });
     let prefixes = listings
         .buffer_unordered(PARALLEL_REQUESTS)
         .try_concat()
         .await?;
     let ids: BTreeSet<_> = prefixes
         .iter()
-        .filter_map(|it| it.rsplit('/').next())
+        .filter_map(|prefix| prefix.rsplit('/').next())
         .collect();
     Ok(ids.into_iter().map(str::to_owned).collect())
 }

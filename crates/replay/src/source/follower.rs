@@ -139,11 +139,15 @@ Err(error) => return Err(error),
     }
 
     async fn poll_catalogue(self: &Arc<Self>, due: &mut Due) -> Result<(), ReplayError> {
-        let beat = self.catalogue.heartbeat().await?.and_then(|it| it.0);
+        let beat = self
+            .catalogue
+            .heartbeat()
+            .await?
+            .and_then(|stored| stored.0);
         let known = self.status().cut;
         let now = self.clock.instant();
         self.status.lock().contact = now;
-        if now >= due.listing || beat.is_some_and(|it| it.cut > known) {
+        if now >= due.listing || beat.is_some_and(|beat| beat.cut > known) {
             match self.catalogue.newest_from(known).await? {
                 Some(number) if number > known => self.load(number).await?,
                 None if known > 0 => return Err(ReplayError::CutGone(known)),
@@ -152,7 +156,7 @@ Err(error) => return Err(error),
             due.listing = now + LISTING_INTERVAL;
         }
         let mut status = self.status.lock();
-        if let Some(beat) = beat.filter(|it| it.cut == status.cut) {
+        if let Some(beat) = beat.filter(|beat| beat.cut == status.cut) {
             status.confirmed_ms = status.confirmed_ms.max(beat.confirmed_ms);
             status.timeout_ms = beat.timeout_ms;
         }
@@ -181,7 +185,11 @@ Err(error) => return Err(error),
         }
         if due.survey < Some(self.clock.instant()) {
             let cut = discovery::survey(&self.catalogue, &self.tier).await?;
-            let partitions: usize = cut.topics.values().map(|it| it.partitions.len()).sum();
+            let partitions: usize = cut
+                .topics
+                .values()
+                .map(|topic| topic.partitions.len())
+                .sum();
             self.publish(cut, None).await?;
             let pause = SURVEY_PAUSE * u32::try_from(partitions.max(1)).unwrap_or(u32::MAX);
             due.survey = Some(self.clock.after(pause));
@@ -223,7 +231,8 @@ Err(error) => return Err(error),
         let taken_ms = next.cut.taken_ms;
         self.snapshots.send_replace(Arc::new(next));
         let mut status = self.status.lock();
-        (status.cut, status.confirmed_ms) = (number, taken_ms);
+        status.cut = number;
+        status.confirmed_ms = taken_ms;
         Ok(())
     }
 }

@@ -47,7 +47,7 @@ impl Snapshot {
     ) -> Self {
         let has_acls = metadata
             .as_ref()
-            .is_some_and(|it| it.acls().iter().next().is_some());
+            .is_some_and(|image| image.acls().iter().next().is_some());
         let mut next = Self {
             cut,
             metadata,
@@ -62,11 +62,14 @@ impl Snapshot {
     }
 
     pub(crate) fn partition(&self, id: TopicId, index: i32) -> Option<Exported<'_>> {
-        let hold = self.metadata.as_ref().and_then(|it| it.undo().hold(id));
+        let hold = self
+            .metadata
+            .as_ref()
+            .and_then(|image| image.undo().hold(id));
         Some(Exported {
             log: self.cut.log(id, index)?,
             hidden_end: hold
-                .and_then(|it| it.hidden.get(&index).copied())
+                .and_then(|hold| hold.hidden.get(&index).copied())
                 .unwrap_or(0),
             leader_epoch: self.leader_epoch(id, index),
         })
@@ -74,8 +77,10 @@ impl Snapshot {
 
     fn leader_epoch(&self, id: TopicId, index: i32) -> LeaderEpoch {
         let image = self.metadata.as_ref();
-        let partition = image.and_then(|it| it.topics().by_id(id)?.partition(index));
-        partition.map_or(-1, |it| it.leader_epoch.saturating_add(EPOCH_MARGIN))
+        let partition = image.and_then(|image| image.topics().by_id(id)?.partition(index));
+        partition.map_or(-1, |partition| {
+            partition.leader_epoch.saturating_add(EPOCH_MARGIN)
+        })
     }
 
     fn describe(&self, rules: Option<&[Acl]>, node: BrokerId) -> Vec<Record> {
@@ -94,9 +99,9 @@ impl Snapshot {
         }
         let of_source = self.metadata.iter().flat_map(Image::records);
         records.extend(of_source.filter(|record| match record {
-            Record::Config(it) => {
-                it.resource.kind == ConfigResourceType::Topic
-                    && topics.contains_key(&it.resource.name.replace('.', "_"))
+            Record::Config(config) => {
+                config.resource.kind == ConfigResourceType::Topic
+                    && topics.contains_key(&config.resource.name.replace('.', "_"))
             }
             Record::AccessControlEntry(_) => rules.is_none(),
             Record::UserScramCredential(_) => true,
@@ -120,22 +125,22 @@ impl Snapshot {
             let may_exist = self
                 .metadata
                 .as_ref()
-                .is_none_or(|it| it.topics().by_id(*id).is_some());
+                .is_none_or(|image| image.topics().by_id(*id).is_some());
             let has_records = topic
                 .partitions
                 .iter()
-                .any(|it| it.content != Content::Nothing);
+                .any(|log| log.content != Content::Nothing);
             if may_exist && !topic.name.is_internal() {
                 // Only the metadata says which of two topics with one name is current.
                 let entry = found.entry(topic.name.collision_key());
                 entry
-                    .and_modify(|it| *it = None)
+                    .and_modify(|known| *known = None)
                     .or_insert(has_records.then_some((*id, topic)));
             }
         }
         found
             .into_iter()
-            .filter_map(|(key, it)| Some((key, it?)))
+            .filter_map(|(key, topic)| Some((key, topic?)))
             .collect()
     }
 }

@@ -95,9 +95,9 @@ impl Nodes {
             Schema::Date => Node::Plain(Scalar::Date),
             Schema::Uuid(_) => Node::Uuid,
             Schema::Duration(_) => Node::Duration,
-            Schema::Decimal(it) => Node::Decimal {
-                precision: it.precision.get(),
-                scale: it.scale,
+            Schema::Decimal(decimal) => Node::Decimal {
+                precision: decimal.precision.get(),
+                scale: decimal.scale,
             },
             Schema::BigDecimal => Node::BigDecimal,
             Schema::TimeMillis => Node::Time { per_second: MILLIS },
@@ -108,14 +108,14 @@ impl Nodes {
             Schema::LocalTimestampMillis => timestamp(MILLIS, false),
             Schema::LocalTimestampMicros => timestamp(MICROS, false),
             Schema::LocalTimestampNanos => timestamp(NANOS, false),
-            Schema::Array(it) => Node::List(self.add(&it.items)?),
-            Schema::Map(it) => Node::Map(self.add(&it.types)?),
-            Schema::Union(it) => self.union(it.variants())?,
-            Schema::Record(it) => self.record(it)?,
+            Schema::Array(array) => Node::List(self.add(&array.items)?),
+            Schema::Map(map) => Node::Map(self.add(&map.types)?),
+            Schema::Union(union) => self.union(union.variants())?,
+            Schema::Record(record) => self.record(record)?,
         };
         if let Some(logical) = schema
             .name()
-            .and_then(|it| Logical::of(&it.fullname(None), &serde_json::Value::Null))
+            .and_then(|name| Logical::of(&name.fullname(None), &serde_json::Value::Null))
         {
             self.wrap(at, logical);
         }
@@ -139,7 +139,9 @@ impl Nodes {
             .custom_attributes
             .get(CONNECT_TYPE)
             .filter(|_| is_plain && at >= first_new);
-        if let Some(logical) = named.and_then(|it| Logical::of(it[0].as_str()?, &it[1])) {
+        if let Some(logical) =
+            named.and_then(|annotation| Logical::of(annotation[0].as_str()?, &annotation[1]))
+        {
             self.wrap(at, logical);
         }
         Ok(outer)
@@ -152,14 +154,14 @@ impl Nodes {
     }
 
     fn record(&mut self, record: &RecordSchema) -> Result<Node, Undecodable> {
-        let shape = Vec::from_iter(record.fields.iter().map(|it| FieldName {
-            name: it.name.clone(),
-            aliases: it.aliases.clone(),
+        let shape = Vec::from_iter(record.fields.iter().map(|field| FieldName {
+            name: field.name.clone(),
+            aliases: field.aliases.clone(),
         }));
         let fields = record
             .fields
             .iter()
-            .map(|it| self.field(it))
+            .map(|field| self.field(field))
             .collect::<Result<_, _>>()?;
         Ok(Node::Record {
             bytes: record_bytes(&shape),
@@ -172,9 +174,9 @@ impl Nodes {
         if let [only] | [Schema::Null, only] | [only, Schema::Null] = variants {
             return self.add(only).map(Node::Optional);
         }
-        let short = |it: &Schema| {
-            it.name().map_or_else(
-                || it.to_string().to_lowercase(),
+        let short = |variant: &Schema| {
+            variant.name().map_or_else(
+                || variant.to_string().to_lowercase(),
                 |name| name.name().to_owned(),
             )
         };
@@ -182,7 +184,7 @@ impl Nodes {
         let mut uses = HashMap::<_, usize>::new();
         variants
             .iter()
-            .for_each(|it| *uses.entry(short(it)).or_default() += 1);
+            .for_each(|variant| *uses.entry(short(variant)).or_default() += 1);
         for variant in variants {
             let name = match variant.name() {
                 Some(name) if uses.get(name.name()) > Some(&1) => name.fullname(None),
@@ -198,11 +200,11 @@ impl Nodes {
 
     fn unfold(&self, at: usize, tree: &mut TreeBuilder<usize>) -> DataType {
         let mut structure = |mut fields: Vec<(&FieldName, usize)>| {
-            fields.retain(|it| !matches!(self.all[it.1], Node::Null));
+            fields.retain(|field| !matches!(self.all[field.1], Node::Null));
             tree.nest(at, fields.len(), |tree| {
-                let field = |(it, at): (&FieldName, usize)| DataField {
-                    name: it.name.clone(),
-                    aliases: it.aliases.clone(),
+                let field = |(field, at): (&FieldName, usize)| DataField {
+                    name: field.name.clone(),
+                    aliases: field.aliases.clone(),
                     kind: self.unfold(at, tree),
                 };
                 DataType::of_fields(fields.into_iter().map(field).collect())
@@ -224,9 +226,12 @@ impl Nodes {
             | Node::Time { .. } => DataType::Scalar(Scalar::String),
             Node::Timestamp { is_utc: true, .. } => DataType::Scalar(Scalar::Timestamp),
             Node::Timestamp { .. } => DataType::Scalar(Scalar::TimestampNtz),
-            Node::Union(branches) => {
-                structure(branches.iter().map(|it| (&it.0[0], it.1)).collect())
-            }
+            Node::Union(branches) => structure(
+                branches
+                    .iter()
+                    .map(|branch| (&branch.0[0], branch.1))
+                    .collect(),
+            ),
             Node::Record { shape, fields, .. } => {
                 structure(shape.iter().zip(fields.iter().copied()).collect())
             }

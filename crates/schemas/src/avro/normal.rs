@@ -25,10 +25,15 @@ impl Definitions {
             Value::Array(branches) => {
                 return branches
                     .iter_mut()
-                    .map(|it| self.normalise(it, namespace))
+                    .map(|branch| self.normalise(branch, namespace))
                     .collect();
             }
-            name => return Ok(name.as_str().and_then(|it| it.rsplit('.').next()).into()),
+            name => {
+                return Ok(name
+                    .as_str()
+                    .and_then(|name| name.rsplit('.').next())
+                    .into());
+            }
         };
         remove_attributes(object);
         let Some(name) = full_name(object, namespace) else {
@@ -81,7 +86,7 @@ impl Definitions {
             if let Some(kind) = field.get_mut("type") {
                 layout.push(self.normalise(kind, namespace)?);
                 let connect = connect_type(kind);
-                field.extend(connect.map(|it| (CONNECT_TYPE.to_owned(), it)));
+                field.extend(connect.map(|annotation| (CONNECT_TYPE.to_owned(), annotation)));
             }
         }
         Ok(layout.into())
@@ -119,11 +124,11 @@ fn remove_attributes(object: &mut Map<String, Value>) {
 
 /// A new field may take the old name of a renamed one.
 fn remove_taken_aliases(fields: &mut [Value]) {
-    let mut taken: HashSet<_> = fields.iter().map(|it| it["name"].clone()).collect();
+    let mut taken: HashSet<_> = fields.iter().map(|field| field["name"].clone()).collect();
     for aliases in fields
         .iter_mut()
-        .filter_map(|it| it.get_mut("aliases")?.as_array_mut())
+        .filter_map(|field| field.get_mut("aliases")?.as_array_mut())
     {
-        aliases.retain(|it| taken.insert(it.clone()));
+        aliases.retain(|alias| taken.insert(alias.clone()));
     }
 }

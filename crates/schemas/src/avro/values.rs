@@ -31,7 +31,7 @@ pub(super) fn read(
     NODES.set(Some(Arc::clone(nodes)));
     reader
         .read_deser::<Root>(bytes)
-        .map(|it| it.0)
+        .map(|root| root.0)
         .map_err(Undecodable::new)
 }
 
@@ -198,9 +198,9 @@ impl<'de> Visitor<'de> for &mut Builder<'_> {
         Budget::new()
             .spend(input.size_hint().unwrap_or(0).saturating_mul(DATUM_BYTES))
             .map_err(Error::custom)?;
-        let items = self.nested(0, |it| {
-            while input.next_element_seed(it.at(element))?.is_some() {
-                it.spend(DATUM_BYTES)?;
+        let items = self.nested(0, |reader| {
+            while input.next_element_seed(reader.at(element))?.is_some() {
+                reader.spend(DATUM_BYTES)?;
             }
             Ok(())
         })?;
@@ -216,20 +216,20 @@ impl<'de> Visitor<'de> for &mut Builder<'_> {
                 bytes,
             } if input.size_hint() == Some(fields.len()) => {
                 self.spend(*bytes)?;
-                let values = self.nested(fields.len(), |it| {
+                let values = self.nested(fields.len(), |reader| {
                     fields
                         .iter()
-                        .try_for_each(|field| input.next_value_seed(it.at(*field)))
+                        .try_for_each(|field| input.next_value_seed(reader.at(*field)))
                 })?;
                 self.push(Datum::Record(Arc::clone(shape), values))
             }
             Node::Map(value) => {
                 let mut entries = Vec::new();
-                self.nested(0, |it| {
+                self.nested(0, |reader| {
                     while let Some(key) = input.next_key::<String>()? {
-                        it.spend(2 * DATUM_BYTES + key.len())?;
-                        input.next_value_seed(it.at(*value))?;
-                        entries.push((key, it.pop()));
+                        reader.spend(2 * DATUM_BYTES + key.len())?;
+                        input.next_value_seed(reader.at(*value))?;
+                        entries.push((key, reader.pop()));
                     }
                     Ok(())
                 })?;
@@ -273,7 +273,7 @@ fn of_bytes(node: &Node, bytes: Vec<u8>) -> Result<Datum<'static>, Undecodable> 
             Datum::decimal(unscaled, scale)
         }
         (Node::Uuid, _) => Uuid::from_slice(&bytes)
-            .map(|it| Datum::Text(it.to_string()))
+            .map(|uuid| Datum::Text(uuid.to_string()))
             .map_err(Undecodable::new),
         (Node::Duration, &[months, days, ms]) => {
             let [months, days, ms] = [months, days, ms].map(u32::from_le_bytes);

@@ -14,7 +14,7 @@ pub(super) fn as_proto2(text: &str) -> Option<String> {
     let mut rest = &all[..];
     while let Some(mut statement) = rest
         .split_off(..statement_length(rest))
-        .filter(|it| !it.is_empty())
+        .filter(|source| !source.is_empty())
     {
         if let ["export" | "local", "message" | "enum", .., "{"] = statement {
             statement = &statement[1..];
@@ -36,7 +36,7 @@ pub(super) fn as_proto2(text: &str) -> Option<String> {
             (_, Some(&"message" | &"extend")) => out.push_str("optional "),
             _ => {}
         }
-        out.extend(statement.iter().flat_map(|it| [*it, " "]));
+        out.extend(statement.iter().flat_map(|token| [*token, " "]));
     }
     Some(out)
 }

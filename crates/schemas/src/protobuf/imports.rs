@@ -65,7 +65,12 @@ impl FileResolver for Imports {
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
             return Ok(file);
         }
-        if let Some((_, text)) = self.0.references.iter().find(|it| it.0 == name) {
+        if let Some((_, text)) = self
+            .0
+            .references
+            .iter()
+            .find(|reference| reference.0 == name)
+        {
             return registered(text);
         }
         // The Python client has the decimal in `types`.
@@ -74,7 +79,7 @@ impl FileResolver for Imports {
             .replace("confluent/types/", "confluent/type/");
         let (_, body) = KNOWN
             .iter()
-            .find(|it| it.0 == path)
+            .find(|known| known.0 == path)
             .ok_or_else(|| Error::file_not_found(name))?;
         let package = path
             .rsplit_once('/')
@@ -100,7 +105,7 @@ fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, Error> {
     editions::spell_out_features(&mut stored);
     let mut file: FileDescriptorProto = stored.transcode_to().map_err(Error::new)?;
     file.name = Some(name.to_owned());
-    file.syntax.take_if(|it| it == "editions");
+    file.syntax.take_if(|syntax| syntax == "editions");
     Ok(file)
 }
 
@@ -121,7 +126,12 @@ mod tests {
                 .open_file(ROOT)
                 .map(drop)
         };
-        compile(KNOWN.map(|it| format!("import '{}.proto';", it.0)).concat()).unwrap();
+        compile(
+            KNOWN
+                .map(|known| format!("import '{}.proto';", known.0))
+                .concat(),
+        )
+        .unwrap();
         assert!(
             compile("import 'Cargo.toml';".to_owned())
                 .unwrap_err()

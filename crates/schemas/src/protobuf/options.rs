@@ -38,7 +38,8 @@ impl Notes {
         let outer =
             Note::default().with(&file.options.take().unwrap_or_default().uninterpreted_option);
         let package = file.package().to_owned();
-        (file.service, file.source_code_info) = (Vec::new(), None);
+        file.service = Vec::new();
+        file.source_code_info = None;
         clear(&mut file.enum_type, &mut file.extension);
         for message in &mut file.message_type {
             self.take_of_message(message, &package, outer);
@@ -56,7 +57,7 @@ impl Notes {
             let has = |number, name| {
                 message
                     .get_field(number)
-                    .is_some_and(|it| it.name() == name)
+                    .is_some_and(|field| field.name() == name)
             };
             note.is_implicit = false;
             // The converter nests Debezium's type in the record's own.
@@ -81,26 +82,31 @@ impl Notes {
     }
 
     pub(super) fn has_groups(&self) -> bool {
-        self.fields.values().any(|it| it.is_delimited)
+        self.fields.values().any(|note| note.is_delimited)
     }
 
     /// Turns the delimited fields into groups. Their types must be resolved.
     pub(super) fn mark_groups(&self, messages: &mut [DescriptorProto], scope: &str) {
-        let is_entry = |it: &DescriptorProto| it.options.as_ref().is_some_and(|it| it.map_entry());
-        for message in messages.iter_mut().filter(|it| !is_entry(it)) {
+        let is_entry = |message: &DescriptorProto| {
+            message
+                .options
+                .as_ref()
+                .is_some_and(|options| options.map_entry())
+        };
+        for message in messages.iter_mut().filter(|message| !is_entry(message)) {
             let scope = full_name(scope, message.name());
             let maps = Vec::from_iter(
                 message
                     .nested_type
                     .iter()
-                    .filter(|it| is_entry(it))
-                    .map(|it| Some(format!(".{scope}.{}", it.name()))),
+                    .filter(|nested| is_entry(nested))
+                    .map(|entry| Some(format!(".{scope}.{}", entry.name()))),
             );
             for field in &mut message.field {
                 let is_delimited = self
                     .fields
                     .get(&full_name(&scope, field.name()))
-                    .is_some_and(|it| it.is_delimited);
+                    .is_some_and(|note| note.is_delimited);
                 if is_delimited
                     && field.r#type() == Type::Message
                     && !maps.contains(&field.type_name)
@@ -117,16 +123,16 @@ impl Notes {
         if let Some(options) = &mut message.options {
             options
                 .uninterpreted_option
-                .retain(|it| name_of(it) == "map_entry");
+                .retain(|option| name_of(option) == "map_entry");
         }
         message
             .oneof_decl
             .iter_mut()
-            .for_each(|it| it.options = None);
+            .for_each(|oneof| oneof.options = None);
         message
             .extension_range
             .iter_mut()
-            .for_each(|it| it.options = None);
+            .for_each(|range| range.options = None);
         clear(&mut message.enum_type, &mut message.extension);
         for field in &mut message.field {
             let options = field
@@ -140,7 +146,7 @@ impl Notes {
                 "google.protobuf.Timestamp" | "google.type.Date" | "google.type.TimeOfDay" => None,
                 _ => parameters["connect.name"].as_str(),
             };
-            let logical = name.and_then(|it| Logical::of(it, &parameters));
+            let logical = name.and_then(|name| Logical::of(name, &parameters));
             self.fields.insert(
                 full_name(&scope, field.name()),
                 Note {
@@ -163,7 +169,10 @@ impl Notes {
 
 impl Note {
     fn with(mut self, options: &[UninterpretedOption]) -> Self {
-        for option in options.iter().filter(|it| name_of(it) == "features") {
+        for option in options
+            .iter()
+            .filter(|option| name_of(option) == "features")
+        {
             for word in tokens(option.aggregate_value())
                 .into_iter()
                 .chain([option.identifier_value()])
@@ -186,12 +195,12 @@ fn parameters(options: &[UninterpretedOption]) -> Value {
     let mut all = serde_json::Map::new();
     for option in options
         .iter()
-        .filter(|it| name_of(it).ends_with("confluent.field_meta"))
+        .filter(|option| name_of(option).ends_with("confluent.field_meta"))
     {
-        for entry in tokens(option.aggregate_value()).split(|it| *it == "}") {
+        for entry in tokens(option.aggregate_value()).split(|token| *token == "}") {
             let get = |name| {
                 Some(
-                    entry.windows(3).find(|it| it[..2] == [name, ":"])?[2]
+                    entry.windows(3).find(|window| window[..2] == [name, ":"])?[2]
                         .trim_matches(['"', '\'']),
                 )
             };
@@ -202,19 +211,21 @@ fn parameters(options: &[UninterpretedOption]) -> Value {
 }
 
 fn clear(enums: &mut [EnumDescriptorProto], extensions: &mut [FieldDescriptorProto]) {
-    extensions.iter_mut().for_each(|it| it.options = None);
+    extensions
+        .iter_mut()
+        .for_each(|extension| extension.options = None);
     for each in enums {
-        each.value.iter_mut().for_each(|it| it.options = None);
+        each.value.iter_mut().for_each(|value| value.options = None);
         if let Some(options) = &mut each.options {
             options
                 .uninterpreted_option
-                .retain(|it| name_of(it) == "allow_alias");
+                .retain(|option| name_of(option) == "allow_alias");
         }
     }
 }
 
 fn name_of(option: &UninterpretedOption) -> &str {
-    option.name.first().map_or("", |it| &it.name_part)
+    option.name.first().map_or("", |part| &part.name_part)
 }
 
 fn full_name(scope: &str, name: &str) -> String {

@@ -29,10 +29,11 @@ fn measure(
     while !bytes.is_empty() {
         budget.spend(VALUE_BYTES)?;
         let (number, wire_type) = decode_key(bytes).map_err(Undecodable::new)?;
-        let kind = message.and_then(|it| {
-            it.get_field(number)
-                .map(|it| it.kind())
-                .or_else(|| Some(it.get_extension(number)?.kind()))
+        let kind = message.and_then(|message| {
+            message
+                .get_field(number)
+                .map(|field| field.kind())
+                .or_else(|| Some(message.get_extension(number)?.kind()))
         });
         let length = match wire_type {
             WireType::EndGroup => return Ok(()),
@@ -52,7 +53,7 @@ fn measure(
         };
         let content = length
             .ok()
-            .and_then(|it| bytes.split_off(..usize::try_from(it).ok()?));
+            .and_then(|length| bytes.split_off(..usize::try_from(length).ok()?));
         let mut content = content.ok_or_else(|| Undecodable::new("a field is incomplete"))?;
         match kind {
             Some(Kind::Message(inner)) => measure(Some(&inner), &mut content, budget, depth)?,
@@ -62,7 +63,7 @@ fn measure(
                     * match packed.wire_type() {
                         WireType::ThirtyTwoBit => content.len() / 4,
                         WireType::SixtyFourBit => content.len() / 8,
-                        _ => content.iter().filter(|it| **it < 0x80).count(),
+                        _ => content.iter().filter(|byte| **byte < 0x80).count(),
                     },
             )?,
         }

@@ -51,15 +51,15 @@ pub(super) fn of_message(
         Some(WellKnown::Json) => DataType::JSON,
         Some(WellKnown::Wrapper) => message
             .get_field(1)
-            .map_or(DataType::JSON, |it| of_field(&it, notes, tree)),
+            .map_or(DataType::JSON, |field| of_field(&field, notes, tree)),
         None => tree.nest(
             message.full_name().to_owned(),
             message.fields().len(),
             |tree| {
-                let field = |it: FieldDescriptor| DataField {
-                    name: it.name().to_owned(),
-                    aliases: notes.aliases(&it),
-                    kind: of_field(&it, notes, tree),
+                let field = |field: FieldDescriptor| DataField {
+                    name: field.name().to_owned(),
+                    aliases: notes.aliases(&field),
+                    kind: of_field(&field, notes, tree),
                 };
                 DataType::of_fields(message.fields().map(field).collect())
             },
@@ -73,7 +73,7 @@ fn of_field(field: &FieldDescriptor, notes: &Notes, tree: &mut TreeBuilder<Strin
         notes
             .of(field)
             .logical
-            .map_or_else(|| of_kind(kind, notes, tree), |it| it.data_type())
+            .map_or_else(|| of_kind(kind, notes, tree), |logical| logical.data_type())
     };
     match field.kind() {
         Kind::Message(entry) if field.is_map() => tree.nest(key, 1, |tree| {

@@ -20,18 +20,18 @@ pub(super) struct Shapes(HashMap<String, (Shape, Vec<Note>)>);
 
 impl Shapes {
     pub(super) fn of(pool: &DescriptorPool, notes: &Notes) -> Self {
-        let name = |it: FieldDescriptor| FieldName {
-            name: it.name().to_owned(),
-            aliases: notes.aliases(&it),
+        let name = |field: FieldDescriptor| FieldName {
+            name: field.name().to_owned(),
+            aliases: notes.aliases(&field),
         };
         Self(
             pool.all_messages()
-                .map(|it| {
+                .map(|message| {
                     (
-                        it.full_name().to_owned(),
+                        message.full_name().to_owned(),
                         (
-                            Arc::new(it.fields().map(name).collect()),
-                            it.fields().map(|it| notes.of(&it)).collect(),
+                            Arc::new(message.fields().map(name).collect()),
+                            message.fields().map(|field| notes.of(&field)).collect(),
                         ),
                     )
                 })
@@ -89,10 +89,10 @@ impl Walk<'_> {
         Ok(match WellKnown::of(&descriptor) {
             Some(WellKnown::Wrapper | WellKnown::Json) => values
                 .into_iter()
-                .find(|it| !it.is_null())
+                .find(|value| !value.is_null())
                 .unwrap_or(Datum::Null),
             known => known
-                .and_then(|it| simple(it, &values))
+                .and_then(|known| simple(known, &values))
                 .unwrap_or(Datum::Record(Arc::clone(shape), values)),
         })
     }
@@ -102,7 +102,7 @@ impl Walk<'_> {
             (None, stored) => Ok(stored),
             (_, Datum::List(items)) => items
                 .into_iter()
-                .map(|it| self.logical(note, it))
+                .map(|element| self.logical(note, element))
                 .collect::<Result<_, _>>()
                 .map(Datum::List),
             (Some(logical), stored) => {
@@ -114,19 +114,21 @@ impl Walk<'_> {
 
     fn value(&mut self, value: &Value, kind: &Kind, depth: usize) -> Converted {
         let datum = match value {
-            Value::Bool(it) => Datum::Boolean(*it),
-            Value::I32(it) => Datum::Long((*it).into()),
-            Value::U32(it) => Datum::Long((*it).into()),
-            Value::I64(it) => Datum::Long(*it),
-            Value::U64(it) => {
-                i64::try_from(*it).map_or_else(|_| Datum::Decimal(it.to_string()), Datum::Long)
-            }
-            Value::F32(it) => Datum::Double((*it).into()),
-            Value::F64(it) => Datum::Double(*it),
-            Value::String(it) => Datum::Text(it.clone()),
-            Value::Bytes(it) => Datum::Bytes(it.to_vec()),
+            Value::Bool(flag) => Datum::Boolean(*flag),
+            Value::I32(number) => Datum::Long((*number).into()),
+            Value::U32(number) => Datum::Long((*number).into()),
+            Value::I64(number) => Datum::Long(*number),
+            Value::U64(number) => i64::try_from(*number)
+                .map_or_else(|_| Datum::Decimal(number.to_string()), Datum::Long),
+            Value::F32(number) => Datum::Double((*number).into()),
+            Value::F64(number) => Datum::Double(*number),
+            Value::String(text) => Datum::Text(text.clone()),
+            Value::Bytes(bytes) => Datum::Bytes(bytes.to_vec()),
             Value::EnumNumber(number) => {
-                match kind.as_enum().and_then(|it| it.get_value(*number)) {
+                match kind
+                    .as_enum()
+                    .and_then(|descriptor| descriptor.get_value(*number))
+                {
                     Some(symbol) if symbol.full_name() == "google.protobuf.NULL_VALUE" => {
                         Datum::Null
                     }
@@ -134,13 +136,13 @@ impl Walk<'_> {
                     None => Datum::Text(number.to_string()),
                 }
             }
-            Value::Message(it) => self.message(it, depth)?,
+            Value::Message(message) => self.message(message, depth)?,
             Value::List(items) => {
                 self.budget.spend(items.len() * DATUM_BYTES)?;
                 Datum::List(
                     items
                         .iter()
-                        .map(|it| self.value(it, kind, depth))
+                        .map(|element| self.value(element, kind, depth))
                         .collect::<Result<_, _>>()?,
                 )
             }
@@ -155,20 +157,20 @@ impl Walk<'_> {
     }
 
     fn map(&mut self, entries: &HashMap<MapKey, Value>, entry: &Kind, depth: usize) -> Converted {
-        let kind = entry
-            .as_message()
-            .map_or(Kind::Bytes, |it| it.map_entry_value_field().kind());
+        let kind = entry.as_message().map_or(Kind::Bytes, |message| {
+            message.map_entry_value_field().kind()
+        });
         let mut sorted = Vec::from_iter(entries);
         let mut converted = Vec::new();
-        sorted.sort_by_key(|it| it.0);
+        sorted.sort_by_key(|entry| entry.0);
         for (key, value) in sorted {
             let key = match key {
-                MapKey::Bool(it) => it.to_string(),
-                MapKey::I32(it) => it.to_string(),
-                MapKey::I64(it) => it.to_string(),
-                MapKey::U32(it) => it.to_string(),
-                MapKey::U64(it) => it.to_string(),
-                MapKey::String(it) => it.clone(),
+                MapKey::Bool(flag) => flag.to_string(),
+                MapKey::I32(number) => number.to_string(),
+                MapKey::I64(number) => number.to_string(),
+                MapKey::U32(number) => number.to_string(),
+                MapKey::U64(number) => number.to_string(),
+                MapKey::String(text) => text.clone(),
             };
             self.budget.spend(2 * DATUM_BYTES + key.len())?;
             converted.push((key, self.value(value, &kind, depth)?));
@@ -196,7 +198,7 @@ fn simple(known: WellKnown, values: &[Datum<'_>]) -> Option<Datum<'static>> {
                 Long(day @ 1..=31),
             ],
         ) => NaiveDate::from_ymd_opt(year as i32, month as u32, day as u32)
-            .map(|it| Datum::Date(it.to_epoch_days())),
+            .map(|date| Datum::Date(date.to_epoch_days())),
         (
             WellKnown::Time,
             &[

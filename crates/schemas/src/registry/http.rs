@@ -61,7 +61,7 @@ impl Http {
     pub(super) fn new(urls: &str, login: RegistryLogin, clock: Clock) -> Self {
         let servers = urls
             .split(',')
-            .map(|it| (it.trim().to_owned(), Mutex::new(i64::MIN)))
+            .map(|url| (url.trim().to_owned(), Mutex::new(i64::MIN)))
             .collect();
         Self {
             servers,
@@ -160,11 +160,17 @@ impl Api {
 }
 
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
-    let mut response = request.send().await.map_err(|it| outage(causes(it)))?;
+    let mut response = request
+        .send()
+        .await
+        .map_err(|error| outage(causes(error)))?;
     let status = response.status();
     let mut body = Vec::new();
     while body.len() <= MAX_SOURCE_BYTES
-        && let Some(chunk) = response.chunk().await.map_err(|it| outage(causes(it)))?
+        && let Some(chunk) = response
+            .chunk()
+            .await
+            .map_err(|error| outage(causes(error)))?
     {
         body.extend_from_slice(&chunk);
     }
@@ -172,7 +178,7 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
         let error = serde_json::from_slice::<Value>(&body).unwrap_or_default();
         let kind = error["name"]
             .as_str()
-            .and_then(|it| it.strip_suffix("NotFoundException"));
+            .and_then(|name| name.strip_suffix("NotFoundException"));
         matches!(error["error_code"].as_i64(), Some(40_401..=40_403))
             || matches!(kind, Some("Artifact" | "Content" | "Version"))
     };
@@ -197,7 +203,7 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
 
 fn causes(error: reqwest::Error) -> String {
     let error = error.without_url();
-    let chain = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
+    let chain = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
     Vec::from_iter(chain.map(ToString::to_string)).join(": ")
 }
 

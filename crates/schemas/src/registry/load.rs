@@ -56,7 +56,7 @@ pub(super) async fn source(http: &Http, subject: &str, id: SchemaId) -> Result<S
     let mut open = vec![(String::new(), root)];
     while let Some((_, parent)) = open.last_mut() {
         let Some(next) = parent.references.as_mut().and_then(VecDeque::pop_front) else {
-            references.extend(open.pop().map(|(name, it)| (name, it.schema)));
+            references.extend(open.pop().map(|(name, stored)| (name, stored.schema)));
             continue;
         };
         if seen.insert(next.name.clone()) {
@@ -132,13 +132,18 @@ async fn by_id(http: &Http, subject: &str, id: SchemaId) -> Result<Stored, Failu
             if http
                 .json::<[String; 1]>(Api::Confluent, &["contexts"], &[])
                 .await
-                .is_ok_and(|it| it == ["."]) =>
+                .is_ok_and(|contexts| contexts == ["."]) =>
         {
             return http.json(Api::Confluent, &path[..3], &[]).await;
         }
         stored => stored?,
     };
-    if stored.subject.is_none() && stored.references.as_ref().is_some_and(|it| !it.is_empty()) {
+    if stored.subject.is_none()
+        && stored
+            .references
+            .as_ref()
+            .is_some_and(|references| !references.is_empty())
+    {
         let places: Vec<Value> = match http
             .json(Api::Confluent, &path, &[query[0], ("deleted", "true")])
             .await
@@ -146,10 +151,12 @@ async fn by_id(http: &Http, subject: &str, id: SchemaId) -> Result<Stored, Failu
             Err(outage @ Failure::Outage(_)) => return Err(outage),
             places => places.unwrap_or_default(),
         };
-        stored.subject = places.first().and_then(|it| match it["context"].as_str() {
-            Some(context) => Some(format!(":{}:", context.trim_matches(':'))),
-            None => it["subject"].as_str().map(str::to_owned),
-        });
+        stored.subject = places
+            .first()
+            .and_then(|place| match place["context"].as_str() {
+                Some(context) => Some(format!(":{}:", context.trim_matches(':'))),
+                None => place["subject"].as_str().map(str::to_owned),
+            });
     }
     Ok(stored)
 }
@@ -159,7 +166,7 @@ fn qualified(subject: &str, parent: &Stored) -> String {
     match parent
         .subject
         .as_deref()
-        .and_then(|it| it.strip_prefix(":.")?.split_once(':'))
+        .and_then(|subject| subject.strip_prefix(":.")?.split_once(':'))
     {
         Some((context, _)) if !context.is_empty() && !subject.starts_with(":.") => {
             format!(":.{context}:{subject}")
@@ -171,13 +178,13 @@ fn qualified(subject: &str, parent: &Stored) -> String {
 /// Apicurio's own API returns the bare text, so its form must show the language.
 async fn artifact(http: &Http, path: &[&str]) -> Result<Stored, Failure> {
     let schema = String::from_utf8_lossy(&http.get(Api::Apicurio, path, &[]).await?).into_owned();
-    let is_json_schema = |it: &Value| {
-        it.is_object()
-            && (it["$schema"].is_string()
-                || !it["type"].is_string()
+    let is_json_schema = |document: &Value| {
+        document.is_object()
+            && (document["$schema"].is_string()
+                || !document["type"].is_string()
                 || ["object", "integer", "number"]
                     .iter()
-                    .any(|name| it["type"] == *name))
+                    .any(|name| document["type"] == *name))
     };
     let kind = match serde_json::from_str(&schema) {
         Ok(parsed) if is_json_schema(&parsed) => "JSON",

@@ -57,7 +57,8 @@ impl Misses {
 
     pub(super) fn add_miss(&mut self, id: u32, now_ms: i64) {
         if self.is_over(now_ms) {
-            (self.window_end_ms, self.counts) = (Some(now_ms + WINDOW_MS), [0; 3]);
+            self.window_end_ms = Some(now_ms + WINDOW_MS);
+            self.counts = [0; 3];
         }
         if !self.allows(id, now_ms) && self.has_reserve_for(id, now_ms) {
             self.reserve.0.insert(id);
@@ -71,7 +72,8 @@ impl Misses {
         }
         let near = id.saturating_sub(NEAR)..=id.saturating_add(NEAR);
         usize::from(
-            FIRST_IDS.iter().any(|it| near.contains(it)) || self.known.range(near).next().is_some(),
+            FIRST_IDS.iter().any(|first_id| near.contains(first_id))
+                || self.known.range(near).next().is_some(),
         )
     }
 }

@@ -69,7 +69,7 @@ async fn only_the_registrys_own_not_found_is_final() {
             registry
                 .find("t-value", ID, false)
                 .await
-                .is_ok_and(|it| it.is_err()),
+                .is_ok_and(|found| found.is_err()),
             code == 40_403,
             "{status}"
         );
@@ -81,10 +81,10 @@ async fn schema_is_loaded_once_from_any_server_and_outlasts_an_outage() {
     let references = json!([{"name": "E", "subject": "a/b", "version": 2}]);
     let symbols = json!({"type": "enum", "name": "E", "symbols": ["X"]}).to_string();
     // The reference refers to itself.
-    let responses = [r#"["null","E"]"#, &symbols].map(|it| {
+    let responses = [r#"["null","E"]"#, &symbols].map(|schema| {
         (
             200,
-            json!({"subject": "s", "schema": it, "references": references}),
+            json!({"subject": "s", "schema": schema, "references": references}),
         )
     });
     let down = (503, Value::Null);
@@ -111,8 +111,7 @@ fn missing() -> (u16, Value) {
 
 #[tokio::test]
 async fn subject_selects_the_context_of_a_schema_and_of_its_references() {
-    let symbol =
-        |it| json!({"schema": json!({"type": "enum", "name": "E", "symbols": [it]}).to_string()});
+    let symbol = |symbol| json!({"schema": json!({"type": "enum", "name": "E", "symbols": [symbol]}).to_string()});
     let (url, _) = serve_with(move |path| (200, match path {
         "/api/schemas/ids/7?subject=t-value" => json!({"schema": r#""E""#, "references": [{"name": "E", "subject": "e", "version": 1}]}),
         "/api/schemas/ids/7/versions?subject=t-value&deleted=true" => json!([{"subject": ":.eu:t-value"}]),
@@ -142,7 +141,7 @@ _ => return missing(),
             .await
             .unwrap();
         assert_eq!(
-            texts.map(|it| it.unwrap().unwrap()),
+            texts.map(|text| text.unwrap().unwrap()),
             [r#""DEFAULT""#, value]
         );
     }
@@ -174,12 +173,12 @@ async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
         heads
             .lock()
             .iter()
-            .filter(|it| it.contains("?subject="))
+            .filter(|head| head.contains("?subject="))
             .count(),
         2 * MAX_MISSES
     );
     assert!(heads.lock().len() < 100);
-    registry.with_misses("t-value", |it, _| it.repeated.insert(60_000));
+    registry.with_misses("t-value", |misses, _| misses.repeated.insert(60_000));
     registry
         .find("t-value", SchemaId::Number(60_000), false)
         .await
@@ -197,12 +196,12 @@ fn reserve_of_a_table_is_bounded_and_serves_each_plausible_id_once() {
     let mut misses = Misses::default();
     (0..5000).for_each(|_| misses.add_miss(7, 0));
     assert_eq!(
-        [7, 8, u32::MAX].map(|it| misses.has_reserve_for(it, 0)),
+        [7, 8, u32::MAX].map(|id| misses.has_reserve_for(id, 0)),
         [false, true, false]
     );
-    (100..2000).for_each(|it| misses.add_miss(it, 0));
+    (100..2000).for_each(|id| misses.add_miss(id, 0));
     assert_eq!(
-        [0, 3_600_000].map(|it| misses.has_reserve_for(8, it)),
+        [0, 3_600_000].map(|now_ms| misses.has_reserve_for(8, now_ms)),
         [false, true]
     );
 }

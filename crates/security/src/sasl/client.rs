@@ -44,7 +44,8 @@ impl NodeLogin {
                 settings.mechanism_inter_broker_protocol,
             ),
         };
-        let Some(mechanism) = Mechanism::parse(&value).filter(|it| *it != Mechanism::OAuthBearer)
+        let Some(mechanism) =
+            Mechanism::parse(&value).filter(|mechanism| *mechanism != Mechanism::OAuthBearer)
         else {
             return Err(SaslError::NodeMechanism { setting, value });
         };
@@ -97,11 +98,11 @@ impl NodeLogin {
     ) -> bool {
         let password = |config| {
             let jaas = Jaas::load(config, listener, Mechanism::Plain).ok()?;
-            let found = jaas.users().filter(|it| it.0 == user).last();
-            found.map(|it| it.1.to_owned())
+            let found = jaas.users().filter(|account| account.0 == user).last();
+            found.map(|account| account.1.to_owned())
         };
         let enabled = new.sasl(listener, None).enabled_mechanisms;
-        enabled.iter().any(|it| it == mechanism)
+        enabled.iter().any(|name| name == mechanism)
             && (mechanism != Mechanism::Plain.name() || password(old) == password(new))
     }
 

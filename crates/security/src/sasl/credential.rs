@@ -67,12 +67,12 @@ impl Credential {
     /// # Errors
     /// Fails if it is incomplete. The message contains no secret.
     pub fn of_client(config: &ClientConfig) -> Result<Self, String> {
-        let is_password =
-            Mechanism::parse(&config.sasl_mechanism).is_some_and(|it| it != Mechanism::OAuthBearer);
+        let is_password = Mechanism::parse(&config.sasl_mechanism)
+            .is_some_and(|mechanism| mechanism != Mechanism::OAuthBearer);
         let mut options = match config.jaas_config.is_some() || is_password {
             true => {
                 Jaas::of("sasl.jaas.config".to_owned(), config.jaas_config.as_ref())
-                    .map_err(|it| it.to_string())?
+                    .map_err(|error| error.to_string())?
                     .options
             }
             false => Options::new(),
@@ -83,12 +83,12 @@ impl Credential {
     }
 
     fn of(mechanism: &str, options: &Options, place: &str) -> Result<Self, String> {
-        let get = |name: &str| options.get(name).filter(|it| !it.is_empty()).cloned();
+        let get = |name: &str| options.get(name).filter(|value| !value.is_empty()).cloned();
         match Mechanism::parse(mechanism) {
             Some(Mechanism::OAuthBearer) => {
                 let each = options.iter();
-                let extensions = each.filter_map(|(name, it)| {
-                    Some((name.strip_prefix("extension_")?.to_owned(), it.clone()))
+                let extensions = each.filter_map(|(name, value)| {
+                    Some((name.strip_prefix("extension_")?.to_owned(), value.clone()))
                 });
                 let source = TokenSource::of(get).ok_or_else(|| {
                     format!("{place}: OAUTHBEARER needs an http, https or file URL of a token endpoint, with clientId and clientSecret, or the option oauth.access.token")
@@ -104,7 +104,7 @@ impl Credential {
             // Ignoring these would log in as another identity.
             None if mechanism == AWS_MSK_IAM => match ["awsRoleArn", "awsProfileName"]
                 .into_iter()
-                .find(|it| get(it).is_some())
+                .find(|option| get(option).is_some())
             {
                 Some(name) => Err(format!(
                     "{place}: {name} is not supported: select the identity with AWS_PROFILE or AWS_ROLE_ARN"
@@ -129,7 +129,7 @@ impl Credential {
 impl TokenSource {
     fn of(get: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let Some(url) = get(TOKEN_URL) else {
-            return get("oauth.access.token").map(|it| Self::Fixed(it.into()));
+            return get("oauth.access.token").map(|token| Self::Fixed(token.into()));
         };
         if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")) {
             return Some(Self::File(path.to_owned()));
@@ -165,7 +165,7 @@ impl NamedLogin {
                     &options,
                     &place,
                 )
-                .map_err(|it| it.replace("sasl.mechanism", &format!("{place}: mechanism")))?,
+                .map_err(|error| error.replace("sasl.mechanism", &format!("{place}: mechanism")))?,
                 allows_plaintext: get("tls") == "false",
             };
             if all.insert(name, login).is_some() {
@@ -178,8 +178,8 @@ impl NamedLogin {
 
 impl Addresses {
     fn parse(text: &str) -> Option<Self> {
-        let each = text.split(',').map(|it| {
-            let (host, port) = it.trim().rsplit_once(':')?;
+        let each = text.split(',').map(|address| {
+            let (host, port) = address.trim().rsplit_once(':')?;
             let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
             let name = host.strip_prefix("*.").unwrap_or(&host);
             let is_valid = !name.is_empty()

@@ -102,10 +102,10 @@ fn verified(
     password: &str,
 ) -> Option<ScramCredential> {
     let unknown = (&[0; 16][..], *ScramCredential::ITERATIONS.start());
-    let (salt, iterations) = stored
-        .as_ref()
-        .map_or(unknown, |it| (&it.salt, it.iterations));
+    let (salt, iterations) = stored.as_ref().map_or(unknown, |credential| {
+        (&credential.salt, credential.iterations)
+    });
     let salted = salt_password(mechanism, password, salt, iterations);
     let key = hash(mechanism, &sign(mechanism, &salted, "Client Key"));
-    stored.filter(|it| verify_slices_are_equal(&it.stored_key, &key).is_ok())
+    stored.filter(|credential| verify_slices_are_equal(&credential.stored_key, &key).is_ok())
 }

@@ -122,7 +122,7 @@ impl SaslSession {
         }
         let mut enabled = self.context.mechanisms.iter();
         let chosen = *enabled
-            .find(|(it, _)| it.name() == name)
+            .find(|(mechanism, _)| mechanism.name() == name)
             .ok_or(LoginError::Mechanism)?;
         if self.principal.is_some() {
             self.next_reauthentication_ms =
@@ -211,7 +211,8 @@ impl SaslSession {
             .chain((max_ms > 0).then_some(max_ms))
             .min();
         self.expires_ms = lifetime_ms.map(|ms| now.monotonic_ms.saturating_add(ms));
-        (self.state, self.principal) = (State::LoggedIn, Some(principal));
+        self.state = State::LoggedIn;
+        self.principal = Some(principal);
         Ok(Step::Complete(message, lifetime_ms.unwrap_or(0)))
     }
 }

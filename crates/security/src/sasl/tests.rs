@@ -170,7 +170,7 @@ fn tokens_need_a_signature_and_the_expected_claims() {
         assert!(
             session
                 .principal()
-                .is_none_or(|it| it.to_string() == "User:a")
+                .is_none_or(|principal| principal.to_string() == "User:a")
         );
         step.unwrap()
     };

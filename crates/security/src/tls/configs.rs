@@ -103,8 +103,10 @@ impl ClientTls {
         [keys, trusted]: stores::ClientStores,
     ) -> Result<Self, TlsError> {
         let provider = Arc::new(provider(ssl));
-        let identity = keys.map(|it| it.identity(ssl, &provider)).transpose()?;
-        let roots = trusted.map(|it| it.roots(ssl)).transpose()?;
+        let identity = keys
+            .map(|store| store.identity(ssl, &provider))
+            .transpose()?;
+        let roots = trusted.map(|store| store.roots(ssl)).transpose()?;
         let key = identity.map(|identity| Arc::new(SingleCertAndKey::from(identity.key)));
         let roots = roots.unwrap_or_else(|| {
             let mut roots = RootCertStore::empty();

@@ -174,7 +174,7 @@ impl TlsContext {
         let ignored = configs::unsupported(&renewal.ssl);
         if configs::unsupported(ssl)
             .iter()
-            .any(|it| !ignored.contains(it))
+            .any(|setting| !ignored.contains(setting))
         {
             return Err(TlsError::Settings(
                 "ssl.enabled.protocols or ssl.cipher.suites has an entry that is not supported",

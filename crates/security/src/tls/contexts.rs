@@ -88,9 +88,14 @@ impl TlsContexts {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
             let name = context.listener();
-            self.with_demands(config, name, |it| context.check(&config.ssl(name), it))?;
+            self.with_demands(config, name, |requirements| {
+                context.check(&config.ssl(name), requirements)
+            })?;
         }
-        for name in config.tls_listeners().filter(|it| self.get(it).is_none()) {
+        for name in config
+            .tls_listeners()
+            .filter(|name| self.get(name).is_none())
+        {
             let ssl = config.ssl(name);
             Configs::build(&ssl, &Stores::read(&ssl)?)?;
         }
@@ -110,7 +115,9 @@ impl TlsContexts {
     pub fn reload(&self, config: &BrokerConfig) {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
-            self.with_demands(config, context.listener(), |it| context.reload(it));
+            self.with_demands(config, context.listener(), |requirements| {
+                context.reload(requirements)
+            });
         }
     }
 
@@ -122,8 +129,10 @@ impl TlsContexts {
     /// Returns the listeners whose files are unusable. A restart would load those files.
     pub fn with_refused_files(&self) -> Vec<String> {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
-        let refusing = all.iter().filter(|it| it.has_refused_files());
-        refusing.map(|it| it.listener().to_owned()).collect()
+        let refusing = all.iter().filter(|context| context.has_refused_files());
+        refusing
+            .map(|context| context.listener().to_owned())
+            .collect()
     }
 
     fn with_demands<T>(
@@ -134,12 +143,12 @@ impl TlsContexts {
     ) -> T {
         let has_sasl = config.has_sasl(listener)
             || config.controller_sasl_listener.as_deref() == Some(listener);
-        let admits = |it: &Principal| {
+        let admits = |principal: &Principal| {
             has_sasl
                 || self
                     .admission
                     .get()
-                    .is_none_or(|admission| admission.admits(it))
+                    .is_none_or(|admission| admission.admits(principal))
         };
         let host = &own_host(config, listener);
         run(config.connects_through(listener).then_some(Requirements {
@@ -152,14 +161,16 @@ impl TlsContexts {
 /// Returns the host by which other nodes reach this node on a listener. It is empty if they do not.
 fn own_host(config: &BrokerConfig, listener: &str) -> String {
     let mut advertised = config.advertised_listeners.iter();
-    let advertised = advertised.find(|it| it.name.eq_ignore_ascii_case(listener));
-    let address = advertised.map(|it| it.address.clone()).or_else(|| {
-        let mut voters = config.voters.iter();
-        HostPort::parse(
-            &voters
-                .find(|it| it.node_id.0 == config.settings.node_id)?
-                .address,
-        )
-    });
-    address.map(|it| it.host).unwrap_or_default()
+    let advertised = advertised.find(|endpoint| endpoint.name.eq_ignore_ascii_case(listener));
+    let address = advertised
+        .map(|endpoint| endpoint.address.clone())
+        .or_else(|| {
+            let mut voters = config.voters.iter();
+            HostPort::parse(
+                &voters
+                    .find(|voter| voter.node_id.0 == config.settings.node_id)?
+                    .address,
+            )
+        });
+    address.map(|address| address.host).unwrap_or_default()
 }

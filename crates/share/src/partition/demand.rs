@@ -111,7 +111,8 @@ impl<'a> Choice<'a> {
             return false;
         }
         if let Some(company) = company {
-            (demand.records, demand.is_exact) = (demand.records.min(company), true);
+            demand.records = demand.records.min(company);
+            demand.is_exact = true;
         }
         if demand.is_exact || is_exact {
             offsets.end = offsets
@@ -122,7 +123,8 @@ impl<'a> Choice<'a> {
             return false;
         }
         demand.records -= offsets.end - offsets.start;
-        (demand.has_records, self.suspects) = (true, suspects);
+        demand.has_records = true;
+        self.suspects = suspects;
         let continues = |last: &&mut Acquired| {
             (last.offsets.end, last.delivery_count) == (offsets.start, delivery_count)
                 && (demand.is_exact || last.offsets.end - last.offsets.start < demand.range_length)

@@ -89,7 +89,8 @@ impl InFlight {
         if is_last {
             self.give_up(limits, false);
         } else {
-            (self.mark, self.lock) = (Mark::Available(self.delivery_count()), Lock::Free);
+            self.mark = Mark::Available(self.delivery_count());
+            self.lock = Lock::Free;
         }
         is_last
     }

@@ -34,7 +34,7 @@ struct Entry {
 
 impl Entry {
     fn new(start_offset: Option<Offset>, lease: Lease) -> Self {
-        let progress = start_offset.filter(|it| *it >= 0).map(Progress::at);
+        let progress = start_offset.filter(|offset| *offset >= 0).map(Progress::at);
         let snapshot = Snapshot {
             lease,
             leader_epoch: 0,
@@ -51,7 +51,8 @@ impl Entry {
 
     fn end_lease(&mut self) {
         let Snapshot { lease, ticket, .. } = &mut self.snapshot;
-        (lease.state_epoch, *ticket) = (lease.state_epoch.wrapping_add(1), 0);
+        lease.state_epoch = lease.state_epoch.wrapping_add(1);
+        *ticket = 0;
     }
 
     fn apply(&mut self, request: StateRequest) -> StateReply {
@@ -94,7 +95,8 @@ impl Entry {
                     return Err(StateError::Invalid);
                 }
                 if save.ticket > stored.ticket {
-                    (stored.ticket, stored.log_epoch) = (save.ticket, save.log_epoch);
+                    stored.ticket = save.ticket;
+                    stored.log_epoch = save.log_epoch;
                     stored.progress = Some(save.progress);
                 }
             }
@@ -149,7 +151,8 @@ pub struct StateShard {
 impl StateShard {
     /// Starts with the partition's committed records.
     pub fn start(&mut self, loader: StateLoader) {
-        (self.entries, self.is_active) = (loader.0, true);
+        self.entries = loader.0;
+        self.is_active = true;
     }
 
     /// Handles a request. It gets exactly one reply, in these effects or in later ones.
@@ -167,7 +170,7 @@ impl StateShard {
                 let token = AppendToken(self.appends);
                 let batch = AppendBatch::Records(vec![record]);
                 effects.appends.push(Append { token, batch });
-                let lease = self.entry(&key).map(|it| it.snapshot.lease);
+                let lease = self.entry(&key).map(|entry| entry.snapshot.lease);
                 self.waiting.insert(
                     token,
                     Waiting {
@@ -295,7 +298,7 @@ impl Machine for StateShard {
         {
             if let Some(entry) = self
                 .entry(&key)
-                .filter(|it| Some(it.snapshot.lease) == lease)
+                .filter(|entry| Some(entry.snapshot.lease) == lease)
             {
                 entry.is_stored |= result.is_ok();
             }

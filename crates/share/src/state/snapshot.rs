@@ -29,7 +29,7 @@ pub(super) struct Snapshot {
 impl Snapshot {
     pub(super) fn summary(&self) -> StateSummary {
         StateSummary {
-            start_offset: self.progress.as_ref().map(|it| it.start_offset),
+            start_offset: self.progress.as_ref().map(|progress| progress.start_offset),
             leader_epoch: self.leader_epoch,
             complete_count: self.progress.as_ref().map_or(0, Progress::complete_count),
             loaded: None,
@@ -47,7 +47,10 @@ impl Snapshot {
         out.i64(summary.start_offset.unwrap_or(-1));
         out.i64(self.lease.created_ms);
         out.i64(now_ms);
-        let marks = self.progress.as_ref().map_or(&[][..], |it| &it.marks);
+        let marks = self
+            .progress
+            .as_ref()
+            .map_or(&[][..], |progress| &progress.marks);
         out.array_len("state batches", marks.len())?;
         for (range, mark) in marks {
             let (state, count) = match *mark {
@@ -68,9 +71,9 @@ impl Snapshot {
             &self.log_epoch.to_be_bytes(),
         ]
         .concat();
-        let skipped = self.progress.iter().flat_map(|it| &it.skipped);
+        let skipped = self.progress.iter().flat_map(|progress| &progress.skipped);
         let skipped: Vec<_> = skipped
-            .flat_map(|it| [it.start, it.end])
+            .flat_map(|range| [range.start, range.end])
             .flat_map(i64::to_be_bytes)
             .collect();
         let tags = [
@@ -122,8 +125,11 @@ impl Snapshot {
             }
             Ok(())
         })?;
-        let progress = Some(progress).filter(|it| it.start_offset != -1);
-        if progress.as_ref().is_some_and(|it| !it.is_valid()) {
+        let progress = Some(progress).filter(|progress| progress.start_offset != -1);
+        if progress
+            .as_ref()
+            .is_some_and(|progress| !progress.is_valid())
+        {
             return Err(RecordError::Value("state batches"));
         }
         Ok(Self {

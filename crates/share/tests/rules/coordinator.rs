@@ -70,49 +70,50 @@ fn save(lease: Lease) -> StateRequest {
 
 #[test]
 fn a_load_fences_earlier_leaders_but_not_its_own_retry() {
-    let mut it = Coordinator::at_offset(3);
-    let old = it.load(1, 7);
-    let new = it.load(2, 8);
-    assert_eq!(it.load(2, 8), new);
-    it.restart();
-    assert_eq!(it.call(save(old)), Err(Fenced));
+    let mut coordinator = Coordinator::at_offset(3);
+    let old = coordinator.load(1, 7);
+    let new = coordinator.load(2, 8);
+    assert_eq!(coordinator.load(2, 8), new);
+    coordinator.restart();
+    assert_eq!(coordinator.call(save(old)), Err(Fenced));
     assert_eq!(
-        it.call(Load {
+        coordinator.call(Load {
             leader_epoch: 1,
             claim: 9
         }),
         Err(StaleLeader)
     );
-    it.call(save(new)).unwrap();
-    it.call(Ensure {
-        start_offset: Some(0),
-    })
-    .unwrap();
-    assert_eq!(it.start_offset(), Some(99));
+    coordinator.call(save(new)).unwrap();
+    coordinator
+        .call(Ensure {
+            start_offset: Some(0),
+        })
+        .unwrap();
+    assert_eq!(coordinator.start_offset(), Some(99));
 }
 
 #[test]
 fn a_leader_cannot_undo_a_reset_or_a_deletion() {
-    let mut it = Coordinator::at_offset(3);
-    let lease = it.load(1, 7);
-    it.call(Reset { start_offset: 1 }).unwrap();
+    let mut coordinator = Coordinator::at_offset(3);
+    let lease = coordinator.load(1, 7);
+    coordinator.call(Reset { start_offset: 1 }).unwrap();
     assert_eq!(
-        (it.call(save(lease)), it.start_offset()),
+        (coordinator.call(save(lease)), coordinator.start_offset()),
         (Err(Fenced), Some(1))
     );
-    it.call(Delete).unwrap();
+    coordinator.call(Delete).unwrap();
     assert_eq!(
-        (it.call(save(lease)), it.start_offset()),
+        (coordinator.call(save(lease)), coordinator.start_offset()),
         (Err(Unknown), None)
     );
-    it.call(Ensure { start_offset: None }).unwrap();
-    it.load(1, 7);
-    assert_eq!(it.call(save(lease)), Err(Fenced));
+    coordinator.call(Ensure { start_offset: None }).unwrap();
+    coordinator.load(1, 7);
+    assert_eq!(coordinator.call(save(lease)), Err(Fenced));
 }
 
 #[test]
 fn a_retry_after_a_failed_append_is_stored() {
-    let mut it = Coordinator::at_offset(3);
+    let mut coordinator = Coordinator::at_offset(3);
     for (request, expected) in [
         (Delete, None),
         (
@@ -122,27 +123,30 @@ fn a_retry_after_a_failed_append_is_stored() {
             Some(5),
         ),
     ] {
-        it.failure = Some(AppendError::NotEnoughReplicas);
-        assert_eq!(it.call(request.clone()), Err(Unavailable));
-        it.call(request).unwrap();
-        assert_eq!(it.start_offset(), expected);
+        coordinator.failure = Some(AppendError::NotEnoughReplicas);
+        assert_eq!(coordinator.call(request.clone()), Err(Unavailable));
+        coordinator.call(request).unwrap();
+        assert_eq!(coordinator.start_offset(), expected);
     }
 }
 
 #[test]
 fn damaged_state_waits_for_a_reset() {
-    let mut it = Coordinator::at_offset(3);
-    it.load(1, 7);
-    it.log[1].value = Some("junk".into());
-    it.restart();
-    assert_eq!(it.call(Ensure { start_offset: None }), Err(Invalid));
+    let mut coordinator = Coordinator::at_offset(3);
+    coordinator.load(1, 7);
+    coordinator.log[1].value = Some("junk".into());
+    coordinator.restart();
     assert_eq!(
-        it.call(Load {
+        coordinator.call(Ensure { start_offset: None }),
+        Err(Invalid)
+    );
+    assert_eq!(
+        coordinator.call(Load {
             leader_epoch: 1,
             claim: 7
         }),
         Err(Invalid)
     );
-    it.call(Reset { start_offset: 2 }).unwrap();
-    assert_eq!(it.start_offset(), Some(2));
+    coordinator.call(Reset { start_offset: 2 }).unwrap();
+    assert_eq!(coordinator.start_offset(), Some(2));
 }

@@ -30,7 +30,7 @@ impl Queue {
         self.machine.deliver(&got, &member.into(), self.now_ms);
         got.ranges
             .into_iter()
-            .map(|it| (it.offsets, it.delivery_count))
+            .map(|acquired| (acquired.offsets, acquired.delivery_count))
             .collect()
     }
 
@@ -95,7 +95,7 @@ fn the_oldest_open_record_holds_the_window() {
     queue.say("a", 1..44, Accept).unwrap();
     assert_eq!(queue.take("b", 999), []);
     assert_eq!(
-        ["a", "b"].map(|it| queue.machine.blocked_by(it)),
+        ["a", "b"].map(|member| queue.machine.blocked_by(member)),
         [Some(0), None]
     );
     queue.say("a", 44..45, Release).unwrap();
@@ -251,7 +251,7 @@ fn a_record_waits_for_its_dead_letter_through_a_failover() {
         queue
             .machine
             .dead_letters()
-            .map(|it| (it.offsets, it.was_rejected))
+            .map(|letters| (letters.offsets, letters.was_rejected))
             .eq([(0..2, true)])
     );
     queue.machine.on_dead_letters_written(0..4);

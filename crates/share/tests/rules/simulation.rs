@@ -59,7 +59,7 @@ impl World {
         let mut log = batches(END / 5, 5);
         log.iter_mut()
             .filter(|_| random.below(8) == 0)
-            .for_each(|it| it.bytes = None);
+            .for_each(|extent| extent.bytes = None);
         let checker = Checker::new(&log, limits);
         Self {
             random,
@@ -99,7 +99,7 @@ impl World {
         } = &mut self.leaders[epoch];
         if let Some(acquisition) = machine
             .as_mut()
-            .and_then(|it| it.acquire(&self.log, &mut demand))
+            .and_then(|machine| machine.acquire(&self.log, &mut demand))
         {
             waiting.push((
                 acquisition.ticket,
@@ -187,7 +187,10 @@ impl World {
                 ));
             }
             (StateRequest::Save(save), Ok(_), Some(machine)) => {
-                for (_, response) in leader.waiting.extract_if(.., |it| it.0 <= save.ticket) {
+                for (_, response) in leader
+                    .waiting
+                    .extract_if(.., |waiter| waiter.0 <= save.ticket)
+                {
                     match response {
                         Response::Accepted(offsets) => {
                             self.checker.on_confirmed(offsets, self.now_ms)

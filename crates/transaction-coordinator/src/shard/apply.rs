@@ -36,7 +36,7 @@ impl TransactionShard {
         let was_ongoing = || {
             self.entries
                 .get(id)
-                .is_some_and(|it| it.transaction.state == TransactionState::Ongoing)
+                .is_some_and(|entry| entry.transaction.state == TransactionState::Ongoing)
         };
         if next.state == TransactionState::Empty
             || next.state == TransactionState::Ongoing && !was_ongoing()

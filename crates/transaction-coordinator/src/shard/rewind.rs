@@ -18,7 +18,8 @@ impl TransactionShard {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
         if rewinds.last_stamp > self.rewinds.last_stamp {
-            (self.rewinds, self.own) = (rewinds, Some(own.clone()));
+            self.rewinds = rewinds;
+            self.own = Some(own.clone());
             self.abort_rewound(now_ms, &mut effects);
         }
         self.finish(effects)
@@ -29,7 +30,10 @@ impl TransactionShard {
         let mut all = self.entries.values();
         self.phase == Phase::Active
             && self.rewinds.last_stamp >= stamp
-            && !all.any(|it| self.rewinds.must_abort(self.own.as_ref(), &it.transaction))
+            && !all.any(|entry| {
+                self.rewinds
+                    .must_abort(self.own.as_ref(), &entry.transaction)
+            })
     }
 
     /// Returns the transactional ids that this coordinator has last fenced for a rewind of the partition.
@@ -39,36 +43,39 @@ impl TransactionShard {
         stamp: i64,
     ) -> impl Iterator<Item = &Arc<str>> {
         let all = self.fenced.iter();
-        all.filter(move |(_, it)| it.0 >= stamp && it.1.contains(partition))
-            .map(|it| it.0)
+        all.filter(move |(_, fence)| fence.0 >= stamp && fence.1.contains(partition))
+            .map(|entry| entry.0)
     }
 
     /// Returns the producers that have an unfinished transaction, or may begin one.
     pub fn live_producers(&self) -> impl Iterator<Item = ProducerId> {
-        let live = self.entries.values().filter(|it| {
-            it.is_busy()
-                || it.transaction.state == TransactionState::Ongoing
-                || !self.rewinds.is_outdated(self.own.as_ref(), &it.transaction)
+        let live = self.entries.values().filter(|entry| {
+            entry.is_busy()
+                || entry.transaction.state == TransactionState::Ongoing
+                || !self
+                    .rewinds
+                    .is_outdated(self.own.as_ref(), &entry.transaction)
         });
-        live.map(|it| it.transaction.producer.id)
+        live.map(|entry| entry.transaction.producer.id)
     }
 
     pub(super) fn abort_rewound(&mut self, now_ms: i64, effects: &mut Effects) {
         let all = self.entries.iter();
-        let doomed = all.filter(|it| {
+        let doomed = all.filter(|entry| {
             self.rewinds
-                .must_abort(self.own.as_ref(), &it.1.transaction)
+                .must_abort(self.own.as_ref(), &entry.1.transaction)
         });
-        for id in doomed.map(|it| Arc::clone(it.0)).collect::<Vec<_>>() {
+        for id in doomed.map(|entry| Arc::clone(entry.0)).collect::<Vec<_>>() {
             self.abort_if_rewound(&id, now_ms, effects);
         }
     }
 
     pub(super) fn abort_if_rewound(&mut self, id: &str, now_ms: i64, effects: &mut Effects) {
-        let entry = self.entries.get(id).filter(|it| it.pending.is_none());
-        let Some(entry) =
-            entry.filter(|it| self.rewinds.must_abort(self.own.as_ref(), &it.transaction))
-        else {
+        let entry = self.entries.get(id).filter(|entry| entry.pending.is_none());
+        let Some(entry) = entry.filter(|entry| {
+            self.rewinds
+                .must_abort(self.own.as_ref(), &entry.transaction)
+        }) else {
             return;
         };
         tracing::warn!(
@@ -94,8 +101,11 @@ impl TransactionShard {
     ) {
         let id = request.transactional_id();
         self.abort_if_rewound(id, now_ms, effects);
-        let outdated = self.entries.get_key_value(id).filter(|(_, it)| {
-            !it.is_busy() && self.rewinds.is_outdated(self.own.as_ref(), &it.transaction)
+        let outdated = self.entries.get_key_value(id).filter(|(_, entry)| {
+            !entry.is_busy()
+                && self
+                    .rewinds
+                    .is_outdated(self.own.as_ref(), &entry.transaction)
         });
         if let Some((id, _)) = outdated.filter(|_| !matches!(request, Request::EndTxn(_))) {
             self.remove_ids(&[Arc::clone(id)], effects);

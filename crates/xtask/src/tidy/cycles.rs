@@ -19,8 +19,11 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
     let is_root = |path: &&Path| path.ends_with("lib.rs") || path.ends_with("main.rs");
-    let roots = sources.iter().map(|it| it.path.as_path()).filter(is_root);
-    let directories: BTreeSet<&str> = roots.filter_map(|it| it.parent()?.to_str()).collect();
+    let roots = sources
+        .iter()
+        .map(|source| source.path.as_path())
+        .filter(is_root);
+    let directories: BTreeSet<&str> = roots.filter_map(|root| root.parent()?.to_str()).collect();
     let mut findings = Vec::new();
     for directory in directories {
         let files: BTreeMap<String, &Source> = sources
@@ -94,7 +97,7 @@ impl Modules {
 
     /// Returns the last module of this crate in `path`, if there is one, and the item after it.
     fn resolve<'p>(&self, from: &str, path: &'p str) -> Option<(String, Option<&'p str>)> {
-        let mut base: Vec<&str> = from.split("::").filter(|it| *it != "crate").collect();
+        let mut base: Vec<&str> = from.split("::").filter(|part| *part != "crate").collect();
         let mut parts = path.split("::").peekable();
         match *parts.peek()? {
             "crate" => {
@@ -143,7 +146,7 @@ impl Paths {
         let mut body = String::new();
         let mut lines = code
             .lines()
-            .map(|it| it.split("//").next().unwrap_or("").trim());
+            .map(|line| line.split("//").next().unwrap_or("").trim());
         while let Some(line) = lines.next() {
             let statement = line.split_once("use ");
             let is_use = |(start, _): &(&str, &str)| {
@@ -169,7 +172,10 @@ impl Paths {
         paths.has_code = ITEM_KEYWORDS.iter().any(|keyword| words.contains(keyword));
         for path in exported {
             let name = path.rsplit("::").next().unwrap_or("");
-            if words.iter().any(|it| it.split(':').next() == Some(name)) {
+            if words
+                .iter()
+                .any(|word| word.split(':').next() == Some(name))
+            {
                 paths.used.push(path.clone());
             }
             paths.exported.insert(name.to_owned(), path.clone());

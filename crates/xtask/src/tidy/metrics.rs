@@ -15,17 +15,22 @@ const OTHER_NAMES: [&str; 3] = [
 ];
 
 pub(crate) fn check(all: &[Source]) -> Vec<Finding> {
-    let is_product = |it: &&Source| {
-        it.is_rust() && !it.is_test() && !OTHER_NAMES.iter().any(|path| it.path.starts_with(path))
+    let is_product = |source: &&Source| {
+        source.is_rust()
+            && !source.is_test()
+            && !OTHER_NAMES.iter().any(|path| source.path.starts_with(path))
     };
     let in_code = names(all.iter().filter(is_product), '"');
-    let listed = names(all.iter().filter(|it| it.path.ends_with(REFERENCE)), '`');
+    let listed = names(
+        all.iter().filter(|source| source.path.ends_with(REFERENCE)),
+        '`',
+    );
     let mut findings = Vec::new();
     for (here, there, what) in [
         (&in_code, &listed, REFERENCE),
         (&listed, &in_code, "the code"),
     ] {
-        let missing = here.iter().filter(|it| !there.contains_key(it.0));
+        let missing = here.iter().filter(|metric| !there.contains_key(metric.0));
         findings.extend(missing.map(|(name, source)| Finding {
             place: source.path.display().to_string(),
             what: format!("names the metric {name}, which {what} lacks"),
@@ -39,9 +44,11 @@ fn names<'a>(
     sources: impl Iterator<Item = &'a Source>,
     quote: char,
 ) -> BTreeMap<&'a str, &'a Source> {
-    let is_name = |it: &&str| {
-        it.starts_with("strandline_")
-            && it.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+    let is_name = |word: &&str| {
+        word.starts_with("strandline_")
+            && word
+                .chars()
+                .all(|character| character.is_ascii_alphanumeric() || character == '_')
     };
     let mut found = BTreeMap::new();
     for source in sources {
@@ -68,7 +75,11 @@ mod tests {
             ),
             Source::of(REFERENCE, "| `strandline_both_total`, `strandline_old` |"),
         ]);
-        let names = Vec::from_iter(found.iter().filter_map(|it| it.what.split(' ').nth(3)));
+        let names = Vec::from_iter(
+            found
+                .iter()
+                .filter_map(|finding| finding.what.split(' ').nth(3)),
+        );
         assert_eq!(names, ["strandline_new,", "strandline_old,"]);
     }
 }

@@ -21,33 +21,39 @@ const FOLDERS: [&str; 8] = [
 pub(crate) fn check(all: &[Source], exists: &dyn Fn(&Path) -> bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in all {
-        let is_page = source.path.extension().is_some_and(|it| it == "md");
+        let is_page = source
+            .path
+            .extension()
+            .is_some_and(|extension| extension == "md");
         let is_prose =
             |line: &str| is_page || source.is_rust() && line.trim_start().starts_with("//");
-        for (number, line) in (1..).zip(source.text.lines()).filter(|it| is_prose(it.1)) {
+        for (number, line) in (1..)
+            .zip(source.text.lines())
+            .filter(|line| is_prose(line.1))
+        {
             // A name may leave out its first folders.
             let is_known = |name: &str| {
                 exists(name.as_ref())
                     || all
                         .iter()
-                        .flat_map(|it| it.path.ancestors())
-                        .any(|it| it.ends_with(name))
+                        .flat_map(|source| source.path.ancestors())
+                        .any(|path| path.ends_with(name))
             };
             let names = line
                 .split('`')
                 .skip(1)
                 .step_by(2)
-                .filter(|it| is_path(it) && !is_known(it));
+                .filter(|name| is_path(name) && !is_known(name));
             let links = line
                 .split("](")
                 .skip(1)
-                .filter_map(|it| it.split(')').next());
-            let links = links.filter(|it| {
-                is_page && !it.contains(':') && !leads_somewhere(source, it, all, exists)
+                .filter_map(|rest| rest.split(')').next());
+            let links = links.filter(|link| {
+                is_page && !link.contains(':') && !leads_somewhere(source, link, all, exists)
             });
-            findings.extend(names.chain(links).map(|it| Finding {
+            findings.extend(names.chain(links).map(|name| Finding {
                 place: format!("{}:{number}", source.path.display()),
-                what: format!("names {it}, which does not exist"),
+                what: format!("names {name}, which does not exist"),
             }));
         }
     }
@@ -58,12 +64,12 @@ fn is_path(text: &str) -> bool {
     // The style rules use these as examples.
     let is_example = text.starts_with("foo") || text == "mod.rs";
     !is_example
-        && text.starts_with(|it: char| it.is_ascii_alphabetic())
+        && text.starts_with(|character: char| character.is_ascii_alphabetic())
         && text
             .chars()
-            .all(|it| it.is_ascii_alphanumeric() || "_-./".contains(it))
-        && (EXTENSIONS.iter().any(|it| text.ends_with(it))
-            || FOLDERS.iter().any(|it| text.starts_with(it)))
+            .all(|character| character.is_ascii_alphanumeric() || "_-./".contains(character))
+        && (EXTENSIONS.iter().any(|extension| text.ends_with(extension))
+            || FOLDERS.iter().any(|folder| text.starts_with(folder)))
 }
 
 fn leads_somewhere(
@@ -74,11 +80,11 @@ fn leads_somewhere(
 ) -> bool {
     let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
     let path = resolve(&from.path, file);
-    let Some(page) = all.iter().find(|it| it.path == path) else {
+    let Some(page) = all.iter().find(|source| source.path == path) else {
         return exists(&path);
     };
-    let mut headings = page.text.lines().filter(|it| it.starts_with('#'));
-    anchor.is_empty() || headings.any(|it| anchor_of(it) == anchor)
+    let mut headings = page.text.lines().filter(|line| line.starts_with('#'));
+    anchor.is_empty() || headings.any(|heading| anchor_of(heading) == anchor)
 }
 
 fn resolve(from: &Path, link: &str) -> PathBuf {
@@ -101,7 +107,7 @@ fn anchor_of(heading: &str) -> String {
         .trim()
         .to_lowercase()
         .replace(' ', "-");
-    anchor.retain(|it| it.is_alphanumeric() || "-_".contains(it));
+    anchor.retain(|character| character.is_alphanumeric() || "-_".contains(character));
     anchor
 }
 
@@ -122,7 +128,7 @@ mod tests {
         let names = Vec::from_iter(
             found
                 .iter()
-                .filter_map(|it| it.what.split([' ', ',']).nth(1)),
+                .filter_map(|finding| finding.what.split([' ', ',']).nth(1)),
         );
         assert_eq!(names, ["crates/y/", "b.rs", "#d", "e.md", "q.md"]);
     }

@@ -54,12 +54,20 @@ mod tests {
     use super::*;
 
     fn layout(sizes: &[usize]) -> Vec<Vec<(u128, usize, usize)>> {
-        let responses = sizes.iter().map(|it| vec![0; *it].into()).collect();
+        let responses = sizes.iter().map(|size| vec![0; *size].into()).collect();
         let mut ids = (0..).map(Uuid::from_u128);
         let layout = Layout::of(responses, || ids.next().unwrap());
-        let range = |it: &Piece| (it.parcel.as_u128(), it.start as usize, it.len as usize);
+        let range = |piece: &Piece| {
+            (
+                piece.parcel.as_u128(),
+                piece.start as usize,
+                piece.len as usize,
+            )
+        };
         let ranges = layout.pieces.iter();
-        ranges.map(|it| it.iter().map(range).collect()).collect()
+        ranges
+            .map(|pieces| pieces.iter().map(range).collect())
+            .collect()
     }
 
     // Z-4

@@ -66,8 +66,8 @@ impl Store {
             let options = self.options.clone();
             let opened = tokio::task::spawn_blocking(move || shared.another_client(options)).await;
             opened
-                .map_err(|it| it.to_string())?
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())?
+                .map_err(|error| error.to_string())
         };
         let own = self.own.get_or_try_init(open).await;
         own.cloned().map_err(TransferError::NoStore)
@@ -108,11 +108,11 @@ impl Store {
         let keys = {
             let mut written = self.written.lock();
             let clock = self.shared.clock();
-            let count = written.partition_point(|it| clock.since(it.0) >= KEPT);
+            let count = written.partition_point(|parcel| clock.since(parcel.0) >= KEPT);
             Vec::from_iter(
                 written
                     .drain(..count)
-                    .map(|it| self.key(self.node_id, it.1)),
+                    .map(|parcel| self.key(self.node_id, parcel.1)),
             )
         };
         self.shared.delete_many(&keys).await
@@ -125,8 +125,8 @@ impl Store {
         while let Some(page) = listing.next_page().await? {
             let old = page
                 .into_iter()
-                .filter(|it| it.last_modified_ms < before_ms);
-            let keys = Vec::from_iter(old.map(|it| it.key));
+                .filter(|object| object.last_modified_ms < before_ms);
+            let keys = Vec::from_iter(old.map(|object| object.key));
             self.shared.delete_many(&keys).await?;
         }
         Ok(())

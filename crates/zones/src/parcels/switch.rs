@@ -72,7 +72,7 @@ impl Switch {
     pub(super) async fn resume_after_tests(&self, store: &Store, clock: &Clock) {
         let mut pauses = Pauses::default();
         let mut changes = self.is_paused.subscribe();
-        while changes.wait_for(|it| *it).await.is_ok() {
+        while changes.wait_for(|is_paused| *is_paused).await.is_ok() {
             clock.sleep(pauses.next(clock.instant())).await;
             match test(store, clock).await {
                 Ok(()) => {

@@ -55,20 +55,26 @@ fn filters_select_by_every_field() {
         assert_eq!(selected, expected, "{filter:?}");
     };
     check(|_| {}, &[0, 1, 2, 3, 4]);
-    check(|it| it.kind = Some(ResourceType::Group), &[]);
-    check(|it| it.name = Some("ab".into()), &[1, 3]);
+    check(|filter| filter.kind = Some(ResourceType::Group), &[]);
+    check(|filter| filter.name = Some("ab".into()), &[1, 3]);
     check(
-        |it| (it.name, it.pattern) = (Some("ab".into()), PatternFilter::Match),
+        |filter| {
+            filter.name = Some("ab".into());
+            filter.pattern = PatternFilter::Match;
+        },
         &[0, 1, 2, 3],
     );
     check(
-        |it| it.pattern = PatternFilter::Only(PatternType::Literal),
+        |filter| filter.pattern = PatternFilter::Only(PatternType::Literal),
         &[0, 1],
     );
-    check(|it| it.principal = Some("User:a".into()), &[1, 2]);
-    check(|it| it.host = Some("::1".into()), &[2]);
-    check(|it| it.operation = Some(AclOperation::Read), &[0, 2, 4]);
-    check(|it| it.permission = Some(Permission::Deny), &[2]);
+    check(|filter| filter.principal = Some("User:a".into()), &[1, 2]);
+    check(|filter| filter.host = Some("::1".into()), &[2]);
+    check(
+        |filter| filter.operation = Some(AclOperation::Read),
+        &[0, 2, 4],
+    );
+    check(|filter| filter.permission = Some(Permission::Deny), &[2]);
 }
 
 #[test]

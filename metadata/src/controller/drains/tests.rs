@@ -76,7 +76,9 @@ fn a_drain_needs_the_raised_metadata_version() {
 fn cordoned_and_draining_brokers_get_no_new_replicas() {
     let image = cordoned(&draining(&only(4), 0), 1);
     let image = with_topic(&image, new_topic("a", 8, 2));
-    assert!(partitions(&image).all(|(.., it)| it.replicas.iter().all(|id| id.0 >= 2)));
+    assert!(
+        partitions(&image).all(|(.., partition)| partition.replicas.iter().all(|id| id.0 >= 2))
+    );
     for id in [0, 1] {
         let request = Reassign {
             partitions: vec![NewReplicas {

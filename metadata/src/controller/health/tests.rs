@@ -59,8 +59,12 @@ fn reported(image: &Image, id: i32, health: BrokerHealth) -> Image {
 fn work(image: &Image, topic: &str, id: i32) -> (usize, usize) {
     let all = || image.topics().by_name(topic).unwrap().partitions().iter();
     (
-        all().filter(|it| it.leader == Some(BrokerId(id))).count(),
-        all().filter(|it| it.isr.contains(&BrokerId(id))).count(),
+        all()
+            .filter(|partition| partition.leader == Some(BrokerId(id)))
+            .count(),
+        all()
+            .filter(|partition| partition.isr.contains(&BrokerId(id)))
+            .count(),
     )
 }
 
@@ -77,16 +81,16 @@ fn expanded(image: &Image) -> Image {
     let topic = image.topics().by_name("a").unwrap();
     (0..)
         .zip(topic.partitions())
-        .fold(image.clone(), |image, (index, it)| {
+        .fold(image.clone(), |image, (index, partition)| {
             let proposal = AlterPartition {
                 topic_id: topic.id(),
                 partition: index,
-                leader_epoch: it.leader_epoch,
-                partition_epoch: it.partition_epoch,
+                leader_epoch: partition.leader_epoch,
+                partition_epoch: partition.partition_epoch,
                 members: (0..3).map(|id| (BrokerId(id), epoch(&image, id))).collect(),
                 commits: true,
             };
-            let id = it.leader.unwrap();
+            let id = partition.leader.unwrap();
             let epoch = epoch(&image, id.0);
             let partitions = vec![proposal];
             after(

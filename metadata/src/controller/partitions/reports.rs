@@ -26,10 +26,10 @@ impl Reports {
     /// offsets again. Above the lowest end of a rewind, its offsets may be those of an abandoned history.
     fn rank_trimmed(&mut self, rewound_to: Option<Offset>) {
         let all: Vec<_> = self.ends.values().copied().collect();
-        for end in self.ends.values_mut().filter(|it| it.epoch < 0) {
-            if rewound_to.is_none_or(|it| end.offset <= it) {
-                let shorter = all.iter().filter(|it| it.offset < end.offset);
-                end.epoch = shorter.map(|it| it.epoch).max().unwrap_or(end.epoch);
+        for end in self.ends.values_mut().filter(|end| end.epoch < 0) {
+            if rewound_to.is_none_or(|rewound_end| end.offset <= rewound_end) {
+                let shorter = all.iter().filter(|other| other.offset < end.offset);
+                end.epoch = shorter.map(|other| other.epoch).max().unwrap_or(end.epoch);
             }
         }
     }
@@ -47,9 +47,10 @@ pub(super) fn current_reports(
     for (from, epoch, report) in ends {
         let broker = image.cluster().broker(*from);
         let topic = image.topics().by_id(report.topic_id);
-        let partition = topic.and_then(|it| it.partition(report.partition));
+        let partition = topic.and_then(|topic| topic.partition(report.partition));
         let is_current = broker.is_some_and(|broker| broker.epoch == *epoch)
-            && partition.is_some_and(|it| it.partition_epoch == report.partition_epoch);
+            && partition
+                .is_some_and(|partition| partition.partition_epoch == report.partition_epoch);
         if is_current {
             let end = LogEnd {
                 epoch: report.epoch,

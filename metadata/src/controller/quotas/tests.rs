@@ -101,7 +101,10 @@ fn an_invalid_entry_changes_nothing_and_fails_alone() {
         "user=x",
         "user=x",
     ];
-    let mut entries: Vec<_> = entities.iter().map(|it| entry(it, &[valid])).collect();
+    let mut entries: Vec<_> = entities
+        .iter()
+        .map(|entity| entry(entity, &[valid]))
+        .collect();
     entries.push(entry("ip", &[valid]));
     entries.push(entry("ip=::1", &[("connection_creation_rate", Some(3e9))]));
     let values = [0.0, -1.0, 1.5, 1e19, f64::NAN, f64::INFINITY].map(|value| (BYTES, Some(value)));

@@ -20,7 +20,7 @@ pub(crate) fn auto_replicas(
     let open = image
         .cluster()
         .brokers()
-        .filter(|it| !image.is_cordoned(it.id));
+        .filter(|broker| !image.is_cordoned(broker.id));
     let must_use_all = is_internal_topic(topic) && open.count() < factor;
     let (brokers, offline): (Vec<_>, Vec<_>) = image
         .cluster()
@@ -37,8 +37,9 @@ pub(crate) fn auto_replicas(
     }
     // If too few brokers are healthy, place the remaining replicas on unhealthy and then on offline
     // brokers. These replicas catch up when their brokers return.
-    let (mut brokers, unhealthy): (Vec<_>, Vec<_>) =
-        brokers.into_iter().partition(|it| it.health.is_healthy());
+    let (mut brokers, unhealthy): (Vec<_>, Vec<_>) = brokers
+        .into_iter()
+        .partition(|broker| broker.health.is_healthy());
     let missing = factor.saturating_sub(brokers.len());
     brokers.extend(unhealthy.into_iter().chain(offline).take(missing));
     brokers.sort_unstable_by_key(|broker| broker.id);

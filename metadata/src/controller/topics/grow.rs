@@ -30,7 +30,7 @@ pub(crate) fn create_partitions(
         if image
             .topics()
             .by_name(&topic.name)
-            .is_some_and(|it| it.import().is_some())
+            .is_some_and(|existing| existing.import().is_some())
         {
             replies.push(Err(RequestError::InvalidPartitions(format!("topic '{}' is being imported: add the partitions at the source, or promote it first", topic.name))));
             continue;

@@ -25,21 +25,25 @@ impl Growth {
         let live = older
             .topics()
             .iter()
-            .map(|it| (it.id(), it.partitions().len()));
+            .map(|topic| (topic.id(), topic.partitions().len()));
         let deleted = older
             .undo()
             .topics()
-            .map(|it| (it.topic_id, it.leader_epochs.len()));
+            .map(|kept| (kept.topic_id, kept.leader_epochs.len()));
         let grown = live.chain(deleted).filter_map(|(topic_id, count)| {
             let leader_epochs = match newer.topics().by_id(topic_id) {
-                Some(it) => it.partitions().iter().map(|it| it.leader_epoch).collect(),
+                Some(topic) => topic
+                    .partitions()
+                    .iter()
+                    .map(|partition| partition.leader_epoch)
+                    .collect(),
                 None => newer.undo().topic(topic_id)?.leader_epochs.clone(),
             };
             let partitions = newer
                 .topics()
                 .by_id(topic_id)
                 .into_iter()
-                .flat_map(|it| it.partitions().iter());
+                .flat_map(|topic| topic.partitions().iter());
             (leader_epochs.len() > count).then(|| Self {
                 topic_id,
                 leader_epochs,
@@ -51,22 +55,25 @@ impl Growth {
 
     /// Returns `true` if `image` has the live or deleted topic, but not this partition.
     pub fn is_lacking(image: &Image, id: TopicId, partition: i32) -> bool {
-        let live = image.topics().by_id(id).map(|it| it.partitions().len());
+        let live = image
+            .topics()
+            .by_id(id)
+            .map(|topic| topic.partitions().len());
         let count = live.or_else(|| Some(image.undo().topic(id)?.leader_epochs.len()));
-        count.is_some_and(|it| it <= size_or_zero(partition))
+        count.is_some_and(|count| count <= size_or_zero(partition))
     }
 
     /// Adds to `all` a partition that has a chain with this leader epoch.
     pub fn add(all: &mut Vec<Self>, topic_id: TopicId, partition: i32, epoch: LeaderEpoch) {
-        let known = all.iter().position(|it| it.topic_id == topic_id);
+        let known = all.iter().position(|growth| growth.topic_id == topic_id);
         let (mut leader_epochs, places) = known
             .map(|at| all.swap_remove(at))
-            .map(|it| (it.leader_epochs, it.places))
+            .map(|growth| (growth.leader_epochs, growth.places))
             .unwrap_or_default();
         let index = size_or_zero(partition);
         leader_epochs.resize(leader_epochs.len().max(index + 1), epoch);
-        if let Some(it) = leader_epochs.get_mut(index) {
-            *it = epoch.max(*it);
+        if let Some(stored) = leader_epochs.get_mut(index) {
+            *stored = epoch.max(*stored);
         }
         all.push(Self {
             topic_id,
@@ -101,7 +108,7 @@ impl Growth {
                 let own = self
                     .places
                     .get(size_or_zero(index))
-                    .filter(|it| it.0.iter().all(|id| cluster.broker(*id).is_some()));
+                    .filter(|place| place.0.iter().all(|id| cluster.broker(*id).is_some()));
                 let (replicas, holders) = own.cloned().unwrap_or_else(|| place_of(model));
                 // The leader loads the records from the bucket, and the others copy them.
                 let alive = holders.iter().copied().find(|id| cluster.is_alive(*id));

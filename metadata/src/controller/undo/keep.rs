@@ -38,9 +38,9 @@ pub(crate) fn keep<T>(
     let mut has_new_defaults = false;
     for record in &records {
         match record {
-            Record::RemoveTopic(it) => removed.extend(image.topics().by_id(it.topic_id)),
-            Record::Config(it) if it.resource.kind == ConfigResourceType::Topic => {
-                let topic = image.topics().by_name(&it.resource.name);
+            Record::RemoveTopic(removal) => removed.extend(image.topics().by_id(removal.topic_id)),
+            Record::Config(config) if config.resource.kind == ConfigResourceType::Topic => {
+                let topic = image.topics().by_name(&config.resource.name);
                 altered.extend(topic.map(|topic| topic.id()));
             }
             Record::Config(_) | Record::BrokerRetention(_) | Record::UnregisterBroker(_) => {
@@ -60,7 +60,9 @@ pub(crate) fn keep<T>(
     if has_new_defaults && after.default_retention() != image.default_retention() {
         altered.extend(image.topics().iter().map(|topic| topic.id()));
     }
-    let removed = removed.into_iter().filter(|it| !it.name().is_internal());
+    let removed = removed
+        .into_iter()
+        .filter(|topic| !topic.name().is_internal());
     records.extend(
         removed.map(|topic| Record::KeptTopic(deleted(image, topic, window, deleted_by).into())),
     );
@@ -132,17 +134,26 @@ fn can_rewind(image: &Image) -> bool {
 fn deleted(image: &Image, topic: &TopicImage, window: UndoWindow, by: &str) -> KeptTopicRecord {
     let mut record = kept(image, topic, window);
     if can_rewind(image) {
-        let complete = |it: &PartitionImage| it.isr.iter().chain(it.eligible()).copied().collect();
+        let complete = |partition: &PartitionImage| {
+            partition
+                .isr
+                .iter()
+                .chain(partition.eligible())
+                .copied()
+                .collect()
+        };
         record.holders = topic.partitions().iter().map(complete).collect();
         by.clone_into(&mut record.deleted_by);
-        record.import = topic.import().map(|it| Box::new((**it).clone()));
+        record.import = topic.import().map(|copy| Box::new((**copy).clone()));
     }
     record
 }
 
 fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecord {
     let configs = image.configs().topic(topic.name());
-    let configs = configs.map(|it| ConfigMap::clone(it)).unwrap_or_default();
+    let configs = configs
+        .map(|configs| ConfigMap::clone(configs))
+        .unwrap_or_default();
     KeptTopicRecord {
         topic_id: topic.id(),
         name: topic.name().clone(),
@@ -153,7 +164,7 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
         leader_epochs: topic
             .partitions()
             .iter()
-            .map(|it| it.leader_epoch)
+            .map(|partition| partition.leader_epoch)
             .collect(),
         holders: Vec::new(),
         deleted_by: String::new(),
@@ -202,14 +213,16 @@ fn is_compacted_locally(
     own: Option<&Arc<ConfigMap>>,
     validator: &dyn ConfigValidator,
 ) -> bool {
-    let own_policy = own.and_then(|it| it.get(POLICY).cloned());
+    let own_policy = own.and_then(|configs| configs.get(POLICY).cloned());
     let policy =
         own_policy.or_else(|| validator.list_default(&ConfigResource::topic(topic), POLICY));
     let is_off = |value: &String| value.trim().eq_ignore_ascii_case("false");
-    let has_chain = own.is_some_and(|it| {
-        it.contains_key(TIERED_COMPACTION) && !it.get("remote.storage.enable").is_some_and(is_off)
+    let has_chain = own.is_some_and(|configs| {
+        configs.contains_key(TIERED_COMPACTION)
+            && !configs.get("remote.storage.enable").is_some_and(is_off)
     });
-    !has_chain && policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact"))
+    !has_chain
+        && policy.is_some_and(|list| list.split(',').any(|policy| policy.trim() == "compact"))
 }
 
 fn with_limits(mut kept: KeptTopicRecord, previous: Retention) -> Record {
@@ -218,7 +231,7 @@ fn with_limits(mut kept: KeptTopicRecord, previous: Retention) -> Record {
         ("retention.bytes", previous.bytes),
     ];
     kept.configs
-        .retain(|(name, _)| limits.iter().all(|it| it.0 != name));
+        .retain(|(name, _)| limits.iter().all(|limit| limit.0 != name));
     kept.configs
         .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
     Record::KeptTopic(kept.into())

@@ -5,14 +5,14 @@ use strandline_types::{BrokerId, TopicId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{BrokerHealth, BrokerHealthRecord};
 
-pub(super) fn encode(it: &BrokerHealthRecord, out: &mut Writer) {
-    out.varint(it.broker_id.0.into());
-    out.varint(it.broker_epoch);
-    out.bool(it.health.is_disk_full);
-    out.bool(it.health.is_disk_hanging);
-    out.bool(it.health.has_no_bucket);
-    out.bool(it.health.is_unreachable);
-    out.option(it.health.on_bad_disks.as_ref(), |partitions, out| {
+pub(super) fn encode(record: &BrokerHealthRecord, out: &mut Writer) {
+    out.varint(record.broker_id.0.into());
+    out.varint(record.broker_epoch);
+    out.bool(record.health.is_disk_full);
+    out.bool(record.health.is_disk_hanging);
+    out.bool(record.health.has_no_bucket);
+    out.bool(record.health.is_unreachable);
+    out.option(record.health.on_bad_disks.as_ref(), |partitions, out| {
         out.list(partitions.iter(), |(topic_id, index), out| {
             out.uuid(topic_id.0);
             out.varint((*index).into());

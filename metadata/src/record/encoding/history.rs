@@ -11,9 +11,9 @@ use crate::record::{
 
 type Decoded<T> = Result<T, DecodeError>;
 
-pub(super) fn encode_default(it: &BrokerRetentionRecord, out: &mut Writer) {
-    out.varint(it.broker_id.0.into());
-    encode_retention(it.retention, out);
+pub(super) fn encode_default(record: &BrokerRetentionRecord, out: &mut Writer) {
+    out.varint(record.broker_id.0.into());
+    encode_retention(record.retention, out);
 }
 
 pub(super) fn decode_default(from: &mut Reader<'_>) -> Decoded<BrokerRetentionRecord> {
@@ -23,9 +23,9 @@ pub(super) fn decode_default(from: &mut Reader<'_>) -> Decoded<BrokerRetentionRe
     })
 }
 
-pub(super) fn encode_defaults(it: &BrokerDefaultsRecord, out: &mut Writer) {
-    out.varint(it.broker_id.0.into());
-    encode_settings(&it.defaults, out);
+pub(super) fn encode_defaults(record: &BrokerDefaultsRecord, out: &mut Writer) {
+    out.varint(record.broker_id.0.into());
+    encode_settings(&record.defaults, out);
 }
 
 pub(super) fn decode_defaults(from: &mut Reader<'_>) -> Decoded<BrokerDefaultsRecord> {
@@ -35,24 +35,26 @@ pub(super) fn decode_defaults(from: &mut Reader<'_>) -> Decoded<BrokerDefaultsRe
     })
 }
 
-pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
-    out.uuid(it.topic_id.0);
-    out.str(it.name.as_str());
-    out.uuid(it.source.unwrap_or(TopicId::ZERO).0);
-    encode_window(it.window, out);
-    encode_settings(&it.configs, out);
-    out.varint(it.replication_factor.into());
-    out.list(it.leader_epochs.iter(), |it, out| out.varint((*it).into()));
-    if it.has_new_fields() {
-        out.list(it.holders.iter(), |ids, out| {
+pub(super) fn encode_topic(kept: &KeptTopicRecord, out: &mut Writer) {
+    out.uuid(kept.topic_id.0);
+    out.str(kept.name.as_str());
+    out.uuid(kept.source.unwrap_or(TopicId::ZERO).0);
+    encode_window(kept.window, out);
+    encode_settings(&kept.configs, out);
+    out.varint(kept.replication_factor.into());
+    out.list(kept.leader_epochs.iter(), |epoch, out| {
+        out.varint((*epoch).into())
+    });
+    if kept.has_new_fields() {
+        out.list(kept.holders.iter(), |ids, out| {
             out.list(ids.iter(), |id, out| out.varint(id.0.into()));
         });
-        out.str(&it.deleted_by);
+        out.str(&kept.deleted_by);
     }
-    if it.had_acls {
-        out.bool(it.import.is_some());
+    if kept.had_acls {
+        out.bool(kept.import.is_some());
     }
-    if let Some(copy) = it.import.as_deref() {
+    if let Some(copy) = kept.import.as_deref() {
         out.uvarint(copy.version());
         import::encode_copy(Some(copy), out);
     }
@@ -82,11 +84,11 @@ pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptT
     Ok(record)
 }
 
-pub(super) fn encode_hold(it: &RetentionHoldRecord, out: &mut Writer) {
-    out.uuid(it.topic_id.0);
-    encode_retention(it.previous, out);
-    encode_window(it.window, out);
-    if it.delays_compaction {
+pub(super) fn encode_hold(hold: &RetentionHoldRecord, out: &mut Writer) {
+    out.uuid(hold.topic_id.0);
+    encode_retention(hold.previous, out);
+    encode_window(hold.window, out);
+    if hold.delays_compaction {
         out.bool(true);
     }
 }
@@ -100,10 +102,10 @@ pub(super) fn decode_hold(version: u64, from: &mut Reader<'_>) -> Decoded<Retent
     })
 }
 
-pub(super) fn encode_hide(it: &HideRecordsRecord, out: &mut Writer) {
-    out.uuid(it.topic_id.0);
-    out.varint(it.partition.into());
-    out.varint(it.offset);
+pub(super) fn encode_hide(hide: &HideRecordsRecord, out: &mut Writer) {
+    out.uuid(hide.topic_id.0);
+    out.varint(hide.partition.into());
+    out.varint(hide.offset);
 }
 
 pub(super) fn decode_hide(from: &mut Reader<'_>) -> Decoded<HideRecordsRecord> {

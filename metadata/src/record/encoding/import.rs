@@ -12,21 +12,21 @@ type Decoded<T> = Result<T, DecodeError>;
 
 pub(super) fn encode(record: Option<&ImportRecord>, out: &mut Writer) {
     out.bool(record.is_some());
-    let Some(it) = record else { return };
-    out.str(&it.servers);
-    out.str(&it.cluster_id);
-    encode_pairs(&it.patterns, out);
-    out.list(it.ended.iter(), |name, out| out.str(name));
-    out.bool(it.copies_acls);
-    out.bool(it.copies_groups);
-    out.uvarint(it.bytes_per_second);
-    out.opt_str(it.access.as_ref().map(|it| &*it.0));
+    let Some(import) = record else { return };
+    out.str(&import.servers);
+    out.str(&import.cluster_id);
+    encode_pairs(&import.patterns, out);
+    out.list(import.ended.iter(), |name, out| out.str(name));
+    out.bool(import.copies_acls);
+    out.bool(import.copies_groups);
+    out.uvarint(import.bytes_per_second);
+    out.opt_str(import.access.as_ref().map(|access| &*access.0));
 }
 
-pub(super) fn encode_acls(it: &CopiedAcls, out: &mut Writer) {
-    out.str(&it.cluster_id);
-    out.list(it.copied.iter(), acl::encode);
-    out.list(it.left_alone.iter(), acl::encode);
+pub(super) fn encode_acls(acls: &CopiedAcls, out: &mut Writer) {
+    out.str(&acls.cluster_id);
+    out.list(acls.copied.iter(), acl::encode);
+    out.list(acls.left_alone.iter(), acl::encode);
 }
 
 pub(super) fn decode_acls(from: &mut Reader<'_>) -> Decoded<CopiedAcls> {
@@ -49,7 +49,7 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>
         copies_acls: from.bool()?,
         copies_groups: from.bool()?,
         bytes_per_second: from.uvarint()?,
-        access: from.opt_str()?.map(|it| SourceAccess(it.to_owned())),
+        access: from.opt_str()?.map(|text| SourceAccess(text.to_owned())),
     })))
 }
 
@@ -61,23 +61,23 @@ pub(super) fn encode_topic(id: TopicId, import: Option<&TopicImport>, out: &mut 
 /// Encodes the fields after the topic id.
 pub(super) fn encode_copy(import: Option<&TopicImport>, out: &mut Writer) {
     out.bool(import.is_some());
-    let Some(it) = import else { return };
-    out.str(&it.cluster_id);
-    out.uuid(it.source_id.0);
-    out.varint(it.since_ms);
-    out.list(it.starts.iter(), |offset, out| out.varint(*offset));
-    encode_pairs(&it.settings, out);
-    out.list(it.stops.iter(), |(index, reason), out| {
+    let Some(copy) = import else { return };
+    out.str(&copy.cluster_id);
+    out.uuid(copy.source_id.0);
+    out.varint(copy.since_ms);
+    out.list(copy.starts.iter(), |offset, out| out.varint(*offset));
+    encode_pairs(&copy.settings, out);
+    out.list(copy.stops.iter(), |(index, reason), out| {
         out.varint((*index).into());
         out.str(reason);
     });
-    out.bool(it.is_cancelled);
-    if it.has_new_fields() {
-        out.bool(it.is_exact);
-        encode_numbers(&it.skipped, out);
+    out.bool(copy.is_cancelled);
+    if copy.has_new_fields() {
+        out.bool(copy.is_exact);
+        encode_numbers(&copy.skipped, out);
     }
-    if it.version() >= 2 {
-        encode_numbers(&it.doubted, out);
+    if copy.version() >= 2 {
+        encode_numbers(&copy.doubted, out);
     }
 }
 
@@ -177,7 +177,7 @@ mod tests {
         ];
         assert_eq!(encode_records(&records), sample);
         assert_eq!(decode_records(&sample).unwrap(), records);
-        assert!(records.iter().all(|it| it.required_level() == 2));
+        assert!(records.iter().all(|record| record.required_level() == 2));
     }
 
     #[test]
@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(topic.doubted, [(2, 5)].into());
         assert_eq!(kept.import.as_ref(), Some(topic));
         assert_eq!(encode_records(&records), sample);
-        assert!(records.iter().all(|it| it.required_level() == 3));
+        assert!(records.iter().all(|record| record.required_level() == 3));
     }
 
     #[test]
@@ -230,11 +230,11 @@ mod tests {
             panic!("{records:?}");
         };
         assert_eq!(
-            Vec::from_iter(known.copied.iter().map(|it| &*it.entry.principal)),
+            Vec::from_iter(known.copied.iter().map(|acl| &*acl.entry.principal)),
             ["U:a"]
         );
         assert_eq!((topic.is_exact, &topic.skipped), (true, &[(2, 5)].into()));
         assert_eq!(encode_records(&records), sample);
-        assert!(records.iter().all(|it| it.required_level() == 3));
+        assert!(records.iter().all(|record| record.required_level() == 3));
     }
 }

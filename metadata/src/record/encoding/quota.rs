@@ -3,13 +3,13 @@
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{ClientQuotaRecord, EntityType, QuotaKey, QuotaValue};
 
-pub(super) fn encode(it: &ClientQuotaRecord, out: &mut Writer) {
-    out.list(it.entity.iter(), |(kind, name), out| {
+pub(super) fn encode(record: &ClientQuotaRecord, out: &mut Writer) {
+    out.list(record.entity.iter(), |(kind, name), out| {
         out.str(kind.name());
         out.opt_str(name.as_deref());
     });
-    out.str(it.key.name());
-    out.option(it.value, |QuotaValue(bits), out| out.uvarint(bits));
+    out.str(record.key.name());
+    out.option(record.value, |QuotaValue(bits), out| out.uvarint(bits));
 }
 
 pub(super) fn decode(from: &mut Reader<'_>) -> Result<ClientQuotaRecord, DecodeError> {

@@ -12,13 +12,13 @@ pub(super) fn encode_partition(topic_id: TopicId, index: i32, out: &mut Writer) 
     out.varint(index.into());
 }
 
-pub(super) fn encode(it: &RewindRecord, out: &mut Writer) {
-    encode_partition(it.topic_id, it.partition, out);
-    out.varint(it.leader_epoch.into());
-    out.varint(it.end_offset);
-    out.varint(it.stamp);
-    out.bool(it.report.is_some());
-    let Some(report) = &it.report else { return };
+pub(super) fn encode(rewind: &RewindRecord, out: &mut Writer) {
+    encode_partition(rewind.topic_id, rewind.partition, out);
+    out.varint(rewind.leader_epoch.into());
+    out.varint(rewind.end_offset);
+    out.varint(rewind.stamp);
+    out.bool(rewind.report.is_some());
+    let Some(report) = &rewind.report else { return };
     out.bool(report.is_whole);
     out.varint(report.recovery_point_ms);
     out.varint(report.known_end);
@@ -56,11 +56,11 @@ fn decode_report(from: &mut Reader<'_>) -> Decoded<RewindReport> {
     })
 }
 
-pub(super) fn encode_outcome(it: &KeptOutcomeRecord, out: &mut Writer) {
-    encode_partition(it.topic_id, it.partition, out);
-    out.varint(it.producer_id);
-    out.varint(it.producer_epoch.into());
-    out.bool(it.is_commit);
+pub(super) fn encode_outcome(outcome: &KeptOutcomeRecord, out: &mut Writer) {
+    encode_partition(outcome.topic_id, outcome.partition, out);
+    out.varint(outcome.producer_id);
+    out.varint(outcome.producer_epoch.into());
+    out.bool(outcome.is_commit);
 }
 
 pub(super) fn decode_outcome(from: &mut Reader<'_>) -> Decoded<KeptOutcomeRecord> {
@@ -73,12 +73,14 @@ pub(super) fn decode_outcome(from: &mut Reader<'_>) -> Decoded<KeptOutcomeRecord
     })
 }
 
-pub(super) fn encode_restored(it: &RestoredTopicRecord, out: &mut Writer) {
-    out.uuid(it.topic_id.0);
-    out.str(it.former_name.as_str());
-    out.varint(it.deleted_ms);
-    out.varint(it.stamp);
-    out.list(it.leader_epochs.iter(), |it, out| out.varint((*it).into()));
+pub(super) fn encode_restored(restored: &RestoredTopicRecord, out: &mut Writer) {
+    out.uuid(restored.topic_id.0);
+    out.str(restored.former_name.as_str());
+    out.varint(restored.deleted_ms);
+    out.varint(restored.stamp);
+    out.list(restored.leader_epochs.iter(), |epoch, out| {
+        out.varint((*epoch).into())
+    });
 }
 
 pub(super) fn decode_restored(from: &mut Reader<'_>) -> Decoded<RestoredTopicRecord> {

@@ -5,10 +5,10 @@ use strandline_types::{ScramCredential, ScramMechanism};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::UserScramCredentialRecord;
 
-pub(super) fn encode(it: &UserScramCredentialRecord, out: &mut Writer) {
-    out.str(&it.user);
-    out.u8(it.mechanism.id().cast_unsigned());
-    out.option(it.credential.as_ref(), |credential, out| {
+pub(super) fn encode(record: &UserScramCredentialRecord, out: &mut Writer) {
+    out.str(&record.user);
+    out.u8(record.mechanism.id().cast_unsigned());
+    out.option(record.credential.as_ref(), |credential, out| {
         out.bytes(&credential.salt);
         out.bytes(&credential.stored_key);
         out.bytes(&credential.server_key);

@@ -171,7 +171,7 @@ fn bytes_of_level_2_stay_as_they_are() {
     ];
     assert_eq!(decode_records(&level_2_sample()).unwrap(), records);
     assert_eq!(encode_records(&records), level_2_sample());
-    assert!(records.iter().all(|it| it.required_level() == 2));
+    assert!(records.iter().all(|record| record.required_level() == 2));
 }
 
 #[test]
@@ -179,7 +179,10 @@ fn the_level_2_sample_opens() {
     let records = decode_records(&level_2_sample()).unwrap();
     let (entries, ends) = records.split_at(4);
     let image = brokers(2).after(entries).unwrap();
-    assert_eq!(image.default_retention().map(|it| it.ms), Some(1000));
+    assert_eq!(
+        image.default_retention().map(|retention| retention.ms),
+        Some(1000)
+    );
     assert_eq!(image.undo().topics().next().unwrap().name.as_str(), "ab");
     assert_eq!(image.undo().holds().next().unwrap().hidden[&3], 9);
     assert_eq!(image.after(ends).unwrap().undo().windows().count(), 0);
@@ -214,7 +217,7 @@ fn the_level_3_sample_opens() {
     let sample = records.concat().concat();
     let records = decode_records(&sample).unwrap();
     assert_eq!(encode_records(&records), sample);
-    assert!(records.iter().all(|it| it.required_level() == 3));
+    assert!(records.iter().all(|record| record.required_level() == 3));
     let image = brokers(2).after(&records[..6]).unwrap();
     let id = TopicId(uuid::Uuid::from_bytes(id));
     assert!(image.broker_defaults()["k"].contains("v"));

@@ -51,8 +51,12 @@ impl Fork<'_> {
         };
         // A restored copy has a new time in the store, and the writer's clock may be ahead.
         let written_ms = self.head.created_ms.min(head.last_modified_ms);
-        let suspects = Vec::from_iter(below.iter().filter(|it| it.1.last_modified_ms > written_ms));
-        let times = suspects.iter().map(|it| it.1.last_modified_ms);
+        let suspects = Vec::from_iter(
+            below
+                .iter()
+                .filter(|listed| listed.1.last_modified_ms > written_ms),
+        );
+        let times = suspects.iter().map(|suspect| suspect.1.last_modified_ms);
         let these = CheckedManifests(times.fold(0, i64::wrapping_add));
         if these == *cleared && !self.lacks_records {
             return Ok(None);
@@ -67,9 +71,11 @@ impl Fork<'_> {
             .try_collect()
             .await?;
         let later = Vec::from_iter(read.into_iter().flatten());
-        let newest = later.iter().max_by_key(|it| (it.leader_epoch, it.number));
+        let newest = later
+            .iter()
+            .max_by_key(|manifest| (manifest.leader_epoch, manifest.number));
         let mut found = None;
-        if let Some(newest) = newest.filter(|it| was_passed(self.head, it)) {
+        if let Some(newest) = newest.filter(|newest| was_passed(self.head, newest)) {
             // A stale writer reads the chain again after its first manifest.
             let has_advanced = later.iter().zip(later.iter().skip(1)).any(|(a, b)| {
                 (a.number + 1, a.writer_id, a.leader_epoch)
@@ -100,7 +106,9 @@ impl Fork<'_> {
         was_head: bool,
     ) -> Result<Option<Manifest>, TieringError> {
         let listed = self.bucket.list(self.keys.prefix(), None).await?;
-        let names = listed.iter().filter_map(|it| self.keys.relative(&it.key));
+        let names = listed
+            .iter()
+            .filter_map(|object| self.keys.relative(&object.key));
         let stored = HashSet::from_iter(names);
         let restored = self.side(self.head, &stored).await?;
         Ok(splice::choose(
@@ -125,7 +133,7 @@ impl Fork<'_> {
             // The head does not depend on a pruned or damaged manifest.
             read => Ok(read
                 .ok()
-                .filter(|it| it.leader_epoch > self.head.leader_epoch)),
+                .filter(|manifest| manifest.leader_epoch > self.head.leader_epoch)),
         }
     }
 
@@ -134,10 +142,11 @@ impl Fork<'_> {
         manifest: &'m Manifest,
         stored: &HashSet<&str>,
     ) -> Result<Side<'m>, TieringError> {
-        let is_hole = |it: &&SegmentEntry| {
-            it.is_gap() || it.lender().is_none() && !stored.contains(&*it.name().relative())
+        let is_hole = |entry: &&SegmentEntry| {
+            entry.is_gap()
+                || entry.lender().is_none() && !stored.contains(&*entry.name().relative())
         };
-        let offsets = |it: &SegmentEntry| it.base_offset..it.next_offset();
+        let offsets = |entry: &SegmentEntry| entry.base_offset..entry.next_offset();
         let mut holes = Vec::new();
         for list in &manifest.sealed {
             let all = match self.lists.cached(list) {

@@ -20,13 +20,13 @@ impl Chain {
             .bucket
             .list(&self.keys.manifests(), after.as_deref())
             .await?;
-        let numbered = |it: ObjectInfo| Some((self.keys.parse_manifest(&it.key)?, it));
+        let numbered = |object: ObjectInfo| Some((self.keys.parse_manifest(&object.key)?, object));
         Ok(listed.into_iter().filter_map(numbered).collect())
     }
 
     /// Returns the highest number of a manifest, unless that is below `first`.
     pub(super) async fn newest_from(&self, first: u64) -> Result<Option<u64>, TieringError> {
-        Ok(self.list_from(first).await?.pop().map(|it| it.0))
+        Ok(self.list_from(first).await?.pop().map(|listed| listed.0))
     }
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
@@ -39,7 +39,8 @@ impl Chain {
     }
 
     async fn load(&self, head: &mut Head, lacks_records: bool) -> Result<(), TieringError> {
-        let known = Some(Arc::clone(&head.manifest)).filter(|it| it.number > 0 && !head.is_hidden);
+        let known = Some(Arc::clone(&head.manifest))
+            .filter(|manifest| manifest.number > 0 && !head.is_hidden);
         for _ in 0..3 {
             let listing = self.list_from(0).await?;
             let Some((number, listed)) = listing.last() else {
@@ -57,7 +58,7 @@ impl Chain {
                     None => continue,
                 },
             };
-            let lost = known.as_deref().filter(|it| precedes(&manifest, it));
+            let lost = known.as_deref().filter(|known| precedes(&manifest, known));
             if self.put_back(lost, Some(&manifest)).await? {
                 continue;
             }
@@ -123,7 +124,8 @@ impl Chain {
         // The head may still need these objects.
         manifest.pending_deletes.clear();
         self.publish(head, Arc::new(manifest));
-        (head.certain, head.is_hidden) = (false, true);
+        head.certain = false;
+        head.is_hidden = true;
     }
 
     /// Lets a leader store `ours` as the successor of the listed head, or again under its own number.
@@ -133,7 +135,7 @@ impl Chain {
         listed: Option<&Manifest>,
     ) -> Result<bool, TieringError> {
         let Some((ours, epoch)) = ours
-            .filter(|it| !it.deleted)
+            .filter(|manifest| !manifest.deleted)
             .zip(self.leadership.epoch())
             .filter(|(ours, epoch)| self.check_not_fenced(ours, *epoch).is_ok())
         else {
@@ -141,19 +143,19 @@ impl Chain {
         };
         let mut next = Manifest::clone(ours);
         let at_ms = ours.created_ms;
-        let late = listed.filter(|it| it.number > ours.number);
-        let is_folded = ours.sealed.iter().any(|it| it.unwritten.is_some());
+        let late = listed.filter(|listed| listed.number > ours.number);
+        let is_folded = ours.sealed.iter().any(|list| list.unwritten.is_some());
         if is_folded {
             self.seal_old_segments(&mut next, at_ms).await?;
         }
         // Other contents need another number.
         if is_folded || late.is_some() {
-            let last = late.map_or(ours.number, |it| it.number);
+            let last = late.map_or(ours.number, |late| late.number);
             let between = late
                 .iter()
-                .flat_map(|it| &it.superseded)
-                .map(|it| it.number)
-                .filter(|it| *it > ours.number);
+                .flat_map(|late| &late.superseded)
+                .map(|superseded| superseded.number)
+                .filter(|number| *number > ours.number);
             let passed = BTreeSet::from_iter(between.chain([ours.number, last]));
             next.superseded.extend(
                 passed

@@ -33,7 +33,7 @@ impl Chain {
         let kept = manifest.inline.split_off(self.surplus(manifest));
         let entries = std::mem::replace(&mut manifest.inline, kept);
         let (high, low) = manifest.writer_id.as_u64_pair();
-        let first = entries.first().map_or(0, |it| it.uuid.as_u128());
+        let first = entries.first().map_or(0, |entry| entry.uuid.as_u128());
         // Each load of a manifest must arrive at the same id, because it is the key of the cache.
         let partition = u64::from(crc32c::crc32c(self.keys.prefix().as_bytes())) << 32;
         let uuid = Uuid::from_u128(
@@ -55,7 +55,7 @@ impl Chain {
         next: &mut Manifest,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        if let Some(at) = next.sealed.iter().position(|it| it.unwritten.is_some()) {
+        if let Some(at) = next.sealed.iter().position(|list| list.unwritten.is_some()) {
             let live = self.live_segments(&next.sealed[at]).await?;
             let written = self.write_list(next, &live).await?;
             next.sealed.splice(at..=at, written);
@@ -69,7 +69,7 @@ impl Chain {
         let last = next
             .sealed
             .last()
-            .filter(|it| it.live() as usize + moved <= self.options.seal_segments);
+            .filter(|list| list.live() as usize + moved <= self.options.seal_segments);
         // A damaged list must not stop the uploads.
         let mut entries = match last {
             Some(last) => self.live_segments(last).await.unwrap_or_default(),

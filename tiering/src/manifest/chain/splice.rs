@@ -18,10 +18,10 @@ impl Side<'_> {
     /// Returns the end of the last hole within `offsets` of which `other` has records.
     fn lacks_until(&self, other: &Self, offsets: Range<Offset>) -> Option<Offset> {
         let holes = self.holes.iter();
-        let within = holes.map(|it| it.start.max(offsets.start)..it.end.min(offsets.end));
+        let within = holes.map(|hole| hole.start.max(offsets.start)..hole.end.min(offsets.end));
         within
-            .filter(|it| !other.lacks_all(it))
-            .map(|it| it.end)
+            .filter(|hole| !other.lacks_all(hole))
+            .map(|hole| hole.end)
             .max()
     }
 
@@ -62,14 +62,16 @@ pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> O
             return Some(next);
         }
         (true, Some(offset)) => offset,
-        (false, _) => later.holes.last().map_or(0, |it| it.end),
+        (false, _) => later.holes.last().map_or(0, |hole| hole.end),
     };
     // A compacted side may lack the tombstones for the other side's records.
     let from = from.max(old.cleaned_end()).max(new.cleaned_end());
-    let is_boundary = |at| at == end || old.inline.iter().any(|it| it.base_offset == at);
-    let entries = new.inline.iter().map(|it| shortened(it, end));
-    let tail = Vec::from_iter(entries.skip_while(|it| {
-        it.leader_epoch <= old.leader_epoch || it.base_offset < from || !is_boundary(it.base_offset)
+    let is_boundary = |at| at == end || old.inline.iter().any(|entry| entry.base_offset == at);
+    let entries = new.inline.iter().map(|entry| shortened(entry, end));
+    let tail = Vec::from_iter(entries.skip_while(|entry| {
+        entry.leader_epoch <= old.leader_epoch
+            || entry.base_offset < from
+            || !is_boundary(entry.base_offset)
     }));
     let at = tail.first()?.base_offset;
     let is_complete = restored.lacks_until(later, start..at).is_none();
@@ -80,7 +82,9 @@ pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> O
 fn shortened(entry: &SegmentEntry, start: Offset) -> SegmentEntry {
     let mut entry = entry.clone();
     if entry.is_gap() && (entry.base_offset..entry.next_offset()).contains(&start) {
-        let earlier = entry.epochs.partition_point(|it| it.start_offset <= start);
+        let earlier = entry
+            .epochs
+            .partition_point(|epoch| epoch.start_offset <= start);
         entry.epochs.drain(..earlier.saturating_sub(1));
         entry.base_offset = start;
     }
@@ -100,15 +104,15 @@ fn joined(old: &Manifest, new: &Manifest, at: Offset, tail: Vec<SegmentEntry>) -
         oldest_reader: old.oldest_reader.max(new.oldest_reader),
         ..old.clone()
     };
-    next.inline.retain(|it| it.base_offset < at);
+    next.inline.retain(|entry| entry.base_offset < at);
     next.inline.extend(tail);
-    next.epochs.retain(|it| it.start_offset < at);
-    let last = next.epochs.last().map(|it| it.epoch);
+    next.epochs.retain(|start| start.start_offset < at);
+    let last = next.epochs.last().map(|start| start.epoch);
     next.epochs
-        .extend(new.epochs.iter().filter(|it| Some(it.epoch) > last));
+        .extend(new.epochs.iter().filter(|start| Some(start.epoch) > last));
     let parts = new.producer_parts();
     next.pending_deletes
-        .retain(|it| parts.iter().all(|part| part.relative() != it.relative));
+        .retain(|pending| parts.iter().all(|part| part.relative() != pending.relative));
     next.set_producer_parts(&parts, new.created_ms);
     invariants::check(&next).is_ok().then_some(next)
 }

@@ -93,7 +93,8 @@ impl Stream {
                 // Do not wait for a sealed list. It keeps loading, and a later read continues here.
                 let next = read.view.segment_for_offset(offset).now_or_never();
                 let Some(Ok(Some(next))) = next else { return };
-                (segment, position) = (fetcher.segment(keys, next), 0);
+                segment = fetcher.segment(keys, next);
+                position = 0;
                 continue;
             }
             let start = layout.part_at(position).1;

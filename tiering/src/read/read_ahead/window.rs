@@ -38,7 +38,9 @@ impl Window {
     pub(crate) fn record(&mut self, bytes: u64, now: Duration, latency: Duration) {
         let age = now.saturating_sub(self.last_read);
         if self.reads > 0 && age >= IDLE {
-            (self.total_bytes, self.reads, self.was_idle) = (0, 0, true);
+            self.total_bytes = 0;
+            self.reads = 0;
+            self.was_idle = true;
         }
         self.reads = self.reads.saturating_add(1);
         let weight = (-age.div_duration_f64(BASE_TIME + latency * ROUND_TRIPS)).exp();

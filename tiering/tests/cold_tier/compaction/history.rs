@@ -219,7 +219,7 @@ impl World {
         assert!(
             found
                 .iter()
-                .all(|it| originals.any(|original| original == it))
+                .all(|record| originals.any(|original| original == record))
         );
         if let Some(end) = view.end_offset() {
             assert_eq!(
@@ -253,22 +253,22 @@ impl World {
         let (markers, data): (Vec<_>, Vec<_>) = tiered(&self.leader)
             .await
             .into_iter()
-            .partition(|it| it.header().attributes.is_control());
+            .partition(|batch| batch.header().attributes.is_control());
         let stored = data
             .iter()
             .flat_map(decoded)
-            .filter(|it| it.offset >= view.log_start_offset());
+            .filter(|record| record.offset >= view.log_start_offset());
         assert_eq!(stored.count(), state(&found).len());
         // A transaction of each producer may begin below the log start.
         assert!(
             markers.len()
                 <= 2 + data
                     .iter()
-                    .filter(|it| it.header().attributes.is_transactional())
+                    .filter(|batch| batch.header().attributes.is_transactional())
                     .count()
         );
         let mut objects = self.bucket.list("", None).await.unwrap();
-        objects.retain(|it| !it.key.contains("/manifest/"));
+        objects.retain(|object| !object.key.contains("/manifest/"));
         assert_eq!(
             objects.len(),
             view.segment_count() as usize + view.manifest().sealed.len()

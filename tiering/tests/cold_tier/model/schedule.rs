@@ -80,7 +80,8 @@ impl Exhaustive {
 
     /// Moves to the next schedule. Returns `false` if none is left.
     pub(super) fn advance(&mut self) -> bool {
-        (self.spent, self.step) = (0, 0);
+        self.spent = 0;
+        self.step = 0;
         while let Some((chosen, count)) = self.path.pop() {
             if chosen + 1 < count {
                 self.path.push((chosen + 1, count));

@@ -37,7 +37,8 @@ fn open_tier(store: Arc<dyn ObjectStore>) -> RemoteTier {
     let mut retry = RetryPolicies::once();
     for policy in [&mut retry.write, &mut retry.conditional, &mut retry.delete] {
         policy.attempts = 2;
-        (policy.first_backoff, policy.max_backoff) = (Duration::ZERO, Duration::ZERO);
+        policy.first_backoff = Duration::ZERO;
+        policy.max_backoff = Duration::ZERO;
     }
     let options = BucketOptions {
         retry,
@@ -45,9 +46,12 @@ fn open_tier(store: Arc<dyn ObjectStore>) -> RemoteTier {
         ..BucketOptions::default()
     };
     let mut options = small(&Bucket::over_plain_store(store, options));
-    (options.manifest_grace, options.keep_manifests) = (Duration::ZERO, 0);
-    (options.cache_memory_bytes, options.read_ahead_max_bytes) = (0, 0);
-    (options.seal_segments, options.inline_segments) = (4, 2);
+    options.manifest_grace = Duration::ZERO;
+    options.keep_manifests = 0;
+    options.cache_memory_bytes = 0;
+    options.read_ahead_max_bytes = 0;
+    options.seal_segments = 4;
+    options.inline_segments = 2;
     tier(options)
 }
 

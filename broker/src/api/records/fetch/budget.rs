@@ -112,7 +112,8 @@ mod tests {
     // F-4, F-62
     #[test]
     fn a_full_response_has_room_only_before_its_first_records() {
-        let next = |used, earlier| Budget::unused(100, used, earlier).map(|it| it.allowance(60));
+        let next =
+            |used, earlier| Budget::unused(100, used, earlier).map(|budget| budget.allowance(60));
         assert_eq!(next(70, 10), Some(allowance(30, false)));
         assert_eq!(next(100, 10), None);
         assert_eq!(next(150, 0), Some(allowance(0, true)));

@@ -37,7 +37,7 @@ impl<'a> Route<'a> {
     ) -> Self {
         let broker = &context.broker;
         let offer = request.unknown_tagged_fields.get(&ENVELOPE_TAG);
-        let offer = offer.map(|it| Offer::decode(it)).unwrap_or_default();
+        let offer = offer.map(|bytes| Offer::decode(bytes)).unwrap_or_default();
         let compresses = |_: &u32| {
             broker
                 .config
@@ -154,7 +154,7 @@ impl<'a> Route<'a> {
             Ok(start) => {
                 let parts = [start, head, payload]
                     .into_iter()
-                    .filter(|it| !it.is_empty());
+                    .filter(|part| !part.is_empty());
                 Outcome::Response(parts.map(Part::Bytes).collect(), Vec::new())
             }
             Err(_) => Outcome::Close("a fetch response could not be encoded"),
@@ -179,7 +179,7 @@ fn sample(parts: &[Part]) -> Vec<u8> {
 /// Returns the same bytes, all in memory.
 async fn read_files(io: &Pool, parts: &[Part]) -> Result<Vec<Part>, TransferError> {
     let parts = parts.to_vec();
-    if !parts.iter().any(|it| matches!(it, Part::File(_))) {
+    if !parts.iter().any(|part| matches!(part, Part::File(_))) {
         return Ok(parts);
     }
     let joined = io.run(move || join(parts)).await??;
@@ -193,6 +193,8 @@ fn join(mut parts: Vec<Part>) -> std::io::Result<Vec<u8>> {
     }
     // The cipher appends its tag.
     let mut joined = Vec::with_capacity(size_of_all(&parts) + 16);
-    parts.iter().try_for_each(|it| it.copy_to(&mut joined))?;
+    parts
+        .iter()
+        .try_for_each(|part| part.copy_to(&mut joined))?;
     Ok(joined)
 }

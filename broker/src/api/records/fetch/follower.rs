@@ -67,7 +67,7 @@ pub(super) async fn serve(
             // The follower does not repeat a position, so the next request must record these.
             unrecorded.into_iter().for_each(|token| watch.wake(token));
             charge_throttled(throttles, &pass);
-            let turn = turn.map(|it| (it, pass.is_full(&limits)));
+            let turn = turn.map(|turn| (turn, pass.is_full(&limits)));
             let response = reply::build(context, &fetch, &limits, pass);
             return route.send(response, turn).await;
         }

@@ -160,7 +160,7 @@ impl<'a> Pass<'a> {
             let end = result
                 .visible
                 .filter(|_| result.diverging.is_none() && !is_throttled);
-            end.is_some_and(|it| request.fetch.fetch_offset < it.upper)
+            end.is_some_and(|visible| request.fetch.fetch_offset < visible.upper)
         };
         limits.awaits_round && self.entries.iter().any(is_unread)
     }

@@ -174,8 +174,10 @@ fn note_replay(context: &RequestContext, partition: &Partition, read: &RemoteRea
     let first = read
         .parts
         .first()
-        .and_then(|it| BatchHeader::parse(it).ok());
-    let position_ms = first.map(|it| it.max_timestamp).filter(|it| *it >= 0);
+        .and_then(|part| BatchHeader::parse(part).ok());
+    let position_ms = first
+        .map(|header| header.max_timestamp)
+        .filter(|timestamp| *timestamp >= 0);
     let reader = [
         partition.id.topic.as_str(),
         context.client.principal.as_str(),

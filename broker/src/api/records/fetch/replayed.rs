@@ -40,10 +40,10 @@ pub(super) async fn poll<'a>(
         let next_cut = replay.next_cut();
         let pass = read(context, wanted, limits).await;
         // Some clients repeat a fetch at once after a storage error, and each attempt costs requests.
-        let is_urgent = |it: &Entry<'_>| {
-            it.result.diverging.is_some()
+        let is_urgent = |entry: &Entry<'_>| {
+            entry.result.diverging.is_some()
                 || !matches!(
-                    it.result.code,
+                    entry.result.code,
                     ErrorCode::None | ErrorCode::KafkaStorageError
                 )
         };
@@ -76,16 +76,16 @@ async fn read<'a>(
     let mut planned = join_all(
         wanted
             .iter()
-            .map(|it| plan(context, it, limits, deadline())),
+            .map(|partition| plan(context, partition, limits, deadline())),
     )
     .await;
     let until = deadline();
     let cutoff = &Cutoff::default();
     // If no read returns records, their budget goes to the next partitions.
-    while !cutoff.is_triggered() && planned.iter().any(|it| it.1.is_some()) {
+    while !cutoff.is_triggered() && planned.iter().any(|plan| plan.1.is_some()) {
         let mut budget = Budget::new(limits.max_bytes);
         let mut reads = Vec::new();
-        for (entry, unread) in planned.iter_mut().filter(|it| it.1.is_some()) {
+        for (entry, unread) in planned.iter_mut().filter(|plan| plan.1.is_some()) {
             if let Some(allowance) = budget.reserve(entry.request.fetch.max_bytes)
                 && let Some((partition, view)) = unread.take()
             {
@@ -104,7 +104,7 @@ async fn read<'a>(
             break;
         }
     }
-    let mut entries: Vec<_> = planned.into_iter().map(|it| it.0).collect();
+    let mut entries: Vec<_> = planned.into_iter().map(|plan| plan.0).collect();
     fit_to_budget(&mut entries, Budget::new(limits.max_bytes));
     Pass::new(entries)
 }
@@ -215,7 +215,7 @@ impl Job<'_> {
         let isolation = self.limits.isolation;
         let offsets = entry.request.fetch.fetch_offset..view.visible(isolation).upper;
         let prepared = view.read(offsets, max_bytes, min_one, self.cutoff).await?;
-        let Some(prepared) = prepared.filter(|it| it.size_in_bytes() > 0) else {
+        let Some(prepared) = prepared.filter(|read| read.size_in_bytes() > 0) else {
             return Ok(());
         };
         let bytes = prepared.size_in_bytes();

@@ -56,7 +56,7 @@ pub(super) fn build(
                     .request
                     .partition
                     .iter()
-                    .for_each(|it| it.traffic.record_read(read.bytes));
+                    .for_each(|partition| partition.traffic.record_read(read.bytes));
             } else if read.code != ErrorCode::None {
                 context.broker.metrics.topics.fetch_failed(topic);
             }

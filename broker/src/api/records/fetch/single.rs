@@ -68,7 +68,7 @@ impl SingleRead {
         let meter = context
             .meter
             .as_ref()
-            .filter(|it| it.limits_remote() && self.is_remote())?;
+            .filter(|meter| meter.limits_remote() && self.is_remote())?;
         self.limits.max_bytes = self.limits.max_bytes.min(meter.max_fetch_bytes(true));
         meter.remote_wait()
     }

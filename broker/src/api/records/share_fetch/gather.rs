@@ -129,7 +129,9 @@ impl Gather<'_> {
 
     /// Returns the queues for the next round.
     async fn round(&mut self, queues: Vec<Arc<Queue>>) -> Vec<Arc<Queue>> {
-        (self.is_loading, self.is_bucket_slow, self.retry_at) = (false, false, None);
+        self.is_loading = false;
+        self.is_bucket_slow = false;
+        self.retry_at = None;
         let mut next = Vec::with_capacity(queues.len());
         for queue in queues {
             let id = queue.partition.identity();
@@ -226,7 +228,7 @@ impl Gather<'_> {
         let id = &self.member.id.member_id;
         let since_ms = queues
             .iter()
-            .filter_map(|queue| queue.with(|it| it.blocked_by(id))?)
+            .filter_map(|queue| queue.with(|partition| partition.blocked_by(id))?)
             .max()?;
         Some((self.member.context.broker.clock.monotonic_ms() - since_ms).max(1))
     }

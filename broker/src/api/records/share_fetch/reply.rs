@@ -38,7 +38,8 @@ impl Reply {
     pub(super) fn fail(&mut self, id: PartitionId, failure: Failure) {
         let (code, why) = failure;
         let entry = self.0.entry(id).or_default();
-        (entry.code, entry.data.error_code) = (Some(code), code.code());
+        entry.code = Some(code);
+        entry.data.error_code = code.code();
         entry.data.error_message = (!why.is_empty()).then(|| text(why));
     }
 
@@ -77,7 +78,7 @@ impl Reply {
                 (
                     data.current_leader.leader_id,
                     data.current_leader.leader_epoch,
-                ) = leader.map_or((-1, -1), |it| (it.leader_id, it.leader_epoch));
+                ) = leader.map_or((-1, -1), |leader| (leader.leader_id, leader.leader_epoch));
             }
             match response.responses.last_mut() {
                 Some(topic) if topic.topic_id == topic_id.0 => topic.partitions.push(data),
@@ -90,13 +91,13 @@ impl Reply {
             sizes.push(entry.bytes);
             records.push(entry.parts);
         }
-        for it in hints.endpoints(context) {
+        for broker in hints.endpoints(context) {
             let endpoint = NodeEndpoint::default()
-                .with_node_id(it.node_id.into())
-                .with_rack(it.rack.map(text));
+                .with_node_id(broker.node_id.into())
+                .with_rack(broker.rack.map(text));
             response
                 .node_endpoints
-                .push(endpoint.with_host(text(it.host)).with_port(it.port));
+                .push(endpoint.with_host(text(broker.host)).with_port(broker.port));
         }
         response.visit_errors(&mut |code| context.count_error(code));
         splice(
@@ -118,7 +119,7 @@ impl Reply {
         let id = &member.id.member_id;
         if queue.saved().is_err()
             || queue
-                .with(|it| it.deliver(acquisition, id, broker.clock.monotonic_ms()))
+                .with(|partition| partition.deliver(acquisition, id, broker.clock.monotonic_ms()))
                 .is_none()
         {
             return;
@@ -131,17 +132,18 @@ impl Reply {
         broker.zones.count_delivered(*bytes);
         let entry = self.0.entry(queue.partition.identity()).or_default();
         // A client ignores records that come with an error. Its next fetch meets the error again.
-        (entry.data.error_code, entry.data.error_message) = (0, None);
+        entry.data.error_code = 0;
+        entry.data.error_message = None;
         entry.parts.append(parts);
         entry.bytes += *bytes;
         entry
             .data
             .acquired_records
-            .extend(acquisition.ranges.drain(..).map(|it| {
+            .extend(acquisition.ranges.drain(..).map(|range| {
                 AcquiredRecords::default()
-                    .with_first_offset(it.offsets.start)
-                    .with_last_offset(it.offsets.end - 1)
-                    .with_delivery_count(it.delivery_count)
+                    .with_first_offset(range.offsets.start)
+                    .with_last_offset(range.offsets.end - 1)
+                    .with_delivery_count(range.delivery_count)
             }));
     }
 }

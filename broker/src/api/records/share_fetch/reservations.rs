@@ -102,7 +102,8 @@ impl Reservations {
                     .await
                 {
                     // The parts of a cold read are all in memory.
-                    (reserved.bytes, reserved.parts) = (memory_of(&parts), parts);
+                    reserved.bytes = memory_of(&parts);
+                    reserved.parts = parts;
                 }
             }
             let network = &broker.network;

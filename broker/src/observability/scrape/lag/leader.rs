@@ -35,7 +35,7 @@ pub(crate) async fn high_watermarks(
     let mut by_leader: BTreeMap<BrokerId, Vec<Question>> = BTreeMap::new();
     for &(id, partition) in partitions {
         if let Some(topic) = image.topics().by_id(id)
-            && let Some(leader) = topic.partition(partition).and_then(|it| it.leader)
+            && let Some(leader) = topic.partition(partition).and_then(|state| state.leader)
         {
             by_leader.entry(leader).or_default().push(Question {
                 topic: Arc::clone(topic),
@@ -52,7 +52,7 @@ pub(crate) async fn high_watermarks(
     });
     let answers = join_all(calls).await.into_iter().flatten();
     answers
-        .filter_map(|(it, end)| Some(((it.topic.id(), it.partition), end?)))
+        .filter_map(|(question, end)| Some(((question.topic.id(), question.partition), end?)))
         .collect()
 }
 
@@ -75,7 +75,9 @@ pub(super) struct Leader<'a> {
 impl Leader<'_> {
     pub(super) async fn high_watermarks(&self, questions: &[Question]) -> Vec<Option<Offset>> {
         if let Some(replay) = self.broker.replay() {
-            let end = |it: &Question| replay.high_watermark(it.topic.id(), it.partition);
+            let end = |question: &Question| {
+                replay.high_watermark(question.topic.id(), question.partition)
+            };
             return questions.iter().map(end).collect();
         }
         if self.id == self.broker.node_id {

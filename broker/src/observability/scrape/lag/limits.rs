@@ -14,7 +14,7 @@ const LINE_BYTES: usize = 80;
 
 /// Returns the limit for a broker with this much memory.
 pub(super) fn max_bytes(memory_bytes: u64) -> usize {
-    usize::try_from(memory_bytes / 16).map_or(MAX_BYTES, |it| it.min(MAX_BYTES))
+    usize::try_from(memory_bytes / 16).map_or(MAX_BYTES, |bytes| bytes.min(MAX_BYTES))
 }
 
 /// Shortens long ids, and removes the offsets of the largest groups until the rest fits into

@@ -107,8 +107,8 @@ pub(super) async fn collect(broker: &Broker) -> Vec<Group> {
                 let mut at = Position::new(topic, id, partition, None);
                 if let Some(state) = state {
                     // The first fetch chooses the start offset. There is no lag until then.
-                    (at.offset, at.complete) =
-                        (Some(state.start_offset?), state.complete_count.max(0));
+                    at.offset = Some(state.start_offset?);
+                    at.complete = state.complete_count.max(0);
                 }
                 Some(at)
             });

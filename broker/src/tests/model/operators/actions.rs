@@ -89,7 +89,8 @@ impl Operator {
                 self.alter(BROKER, "", changes).await;
             }
             Step::Restart { file, has_tier } => {
-                (self.world.file, self.world.has_tier) = (file.into(), has_tier);
+                self.world.file = file.into();
+                self.world.has_tier = has_tier;
                 self.world.restart().await;
             }
             Step::Kill => self.world.kill().await,
@@ -154,7 +155,7 @@ impl Operator {
     async fn write(&mut self, keys: &[u8]) {
         for (topic, key) in USED
             .iter()
-            .flat_map(|it| keys.iter().map(|key| (*it, *key)))
+            .flat_map(|topic| keys.iter().map(|key| (*topic, *key)))
         {
             self.serial += 1;
             let now_ms = self.world.now_ms();
@@ -207,7 +208,8 @@ impl Operator {
             }
             local_retention::apply(&partition, now_ms).unwrap();
             let view = partition.chain().get().map(|chain| chain.view());
-            if let Some(tiered) = view.and_then(|it| Some(it.log_start_offset()..it.end_offset()?))
+            if let Some(tiered) =
+                view.and_then(|view| Some(view.log_start_offset()..view.end_offset()?))
             {
                 self.oracles[topic].note_chain(tiered);
             }
@@ -258,7 +260,9 @@ impl Operator {
         let waiting = host.replicas.waiting_for_restore();
         assert!(host.replicas.led().is_empty(), "H-3");
         assert!(
-            waiting.iter().all(|it| it.1 == Obstacle::Consent),
+            waiting
+                .iter()
+                .all(|partition| partition.1 == Obstacle::Consent),
             "{waiting:?}"
         );
         if returns {
@@ -297,7 +301,8 @@ impl Operator {
         let mut words = vec!["rebuild", "--from", &url];
         words.extend((!self.purged.is_empty()).then_some("--accept-loss"));
         self.command(&words).await;
-        (self.old_disk, self.old_metadata) = (None, None);
+        self.old_disk = None;
+        self.old_metadata = None;
         self.world.start().await;
         self.lose_disk("records outlived a rebuild");
     }
@@ -309,7 +314,7 @@ impl Operator {
             .world
             .settings()
             .into_iter()
-            .map(|it| format!("--set={it}"));
+            .map(|setting| format!("--set={setting}"));
         let command = CommandLine::parse_from(words.chain(settings)).command;
         let exit = tokio::task::spawn_blocking(|| strandline_commands::run(command));
         assert_eq!(exit.await.unwrap(), ExitCode::SUCCESS);
@@ -336,7 +341,7 @@ impl Operator {
             let read = self.read(topic, offsets.log_start).await;
             let is_cold = read
                 .first()
-                .is_some_and(|it| it.offset < offsets.local_log_start);
+                .is_some_and(|record| record.offset < offsets.local_log_start);
             if is_cold && !Rules::of(&self.world, topic).is_tiered {
                 self.events
                     .insert("a record was read from the bucket while tiering was off");
@@ -368,7 +373,7 @@ impl Operator {
             let fetched = self.world.fetch(topic, false, at, EVERYTHING).await;
             assert_eq!(fetched.code, 0, "read of {} at {at}", TOPICS[topic]);
             let all = fetched.batches.iter().flat_map(records_of);
-            records.extend(all.filter(|it| it.offset >= at));
+            records.extend(all.filter(|record| record.offset >= at));
             match fetched.batches.last() {
                 Some(last) => at = last.header().next_offset(),
                 // A fetch may be empty while a chunk is loading from the bucket.

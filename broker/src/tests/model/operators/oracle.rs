@@ -38,9 +38,13 @@ impl Rules {
         let configs = image.configs();
         let own = |name: &str| Some(configs.topic(TOPICS[topic])?.get(name)?.as_str());
         let default = |name: &str| {
-            let dynamic = configs.default_broker().and_then(|it| it.get(name));
+            let dynamic = configs
+                .default_broker()
+                .and_then(|settings| settings.get(name));
             let mut file = world.file.iter().filter_map(|line| line.split_once('='));
-            let in_file = file.find(|it| it.0 == name).map(|it| it.1);
+            let in_file = file
+                .find(|setting| setting.0 == name)
+                .map(|setting| setting.1);
             dynamic.map(String::as_str).or(in_file)
         };
         let setting = |name: &str| own(name).or_else(|| default(&format!("log.{name}")));
@@ -52,7 +56,7 @@ impl Rules {
             is_tiered: in_bucket && tiering != Some("false")
                 || !is_compacted
                     && tiering.or(default("strandline.remote.storage.enable")) != Some("false"),
-            retention_ms: setting("retention.ms").map_or(WEEK_MS, |it| it.parse().unwrap()),
+            retention_ms: setting("retention.ms").map_or(WEEK_MS, |value| value.parse().unwrap()),
             ends_tiering: tiering == Some("false")
                 || own("cleanup.policy") == Some("compact") && !in_bucket,
             is_confirmed: own("remote.log.delete.on.disable") == Some("true"),
@@ -86,7 +90,7 @@ impl Oracle {
             may_go: false,
         };
         let later = self.entries.split_off(&entry.record.offset);
-        let reused = later.values().find(|it| !it.may_go);
+        let reused = later.values().find(|entry| !entry.may_go);
         assert!(reused.is_none(), "{entry:?} was written below {reused:?}");
         self.entries.insert(entry.record.offset, entry);
     }
@@ -110,15 +114,18 @@ impl Oracle {
 
     /// Forgets the records that were only on the disk. Returns `true` if others must remain.
     pub(super) fn lose_disk(&mut self) -> bool {
-        self.entries.retain(|_, it| it.is_in_chain || it.is_in_cut);
-        self.entries.values().any(|it| !it.may_go)
+        self.entries
+            .retain(|_, entry| entry.is_in_chain || entry.is_in_cut);
+        self.entries.values().any(|entry| !entry.may_go)
     }
 
     /// Marks the records that these rules may remove. The disk has the offsets from `local_start` on.
     pub(super) fn apply(&mut self, rules: Rules, local_start: Offset, now_ms: i64) {
         self.may_leave_cut |= rules.ends_tiering || rules.is_compacted;
         let all = self.entries.iter();
-        let newest: HashMap<_, _> = all.map(|(at, it)| (it.record.key.clone(), *at)).collect();
+        let newest: HashMap<_, _> = all
+            .map(|(at, entry)| (entry.record.key.clone(), *at))
+            .collect();
         for (offset, entry) in &mut self.entries {
             entry.may_go |= match rules.is_compacted {
                 true => newest[&entry.record.key] > *offset,
@@ -135,7 +142,10 @@ impl Oracle {
     /// Compares the records from `from` on with those that a consumer has read, and learns of the
     /// records that an old disk has brought back. Returns `true` if a record is rightly gone.
     pub(super) fn check(&mut self, topic: &str, from: Offset, read: Vec<ModelRecord>) -> bool {
-        let mut read: BTreeMap<_, _> = read.into_iter().map(|it| (it.offset, it)).collect();
+        let mut read: BTreeMap<_, _> = read
+            .into_iter()
+            .map(|record| (record.offset, record))
+            .collect();
         let mut has_removed = false;
         for (offset, entry) in self.entries.range(from..) {
             if read.get(offset) == Some(&entry.record) {

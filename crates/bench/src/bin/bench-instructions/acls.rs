@@ -43,6 +43,6 @@ pub(crate) fn produce() -> Outcome<()> {
             let decide = || Some(authorizer.operations(acls, requester, topic));
             decisions.get_or_decide(acls, TopicId::ZERO, topic.name, decide)
         },
-        |allowed| allowed.is_some_and(|it| it.contains(AclOperation::Write)),
+        |allowed| allowed.is_some_and(|operations| operations.contains(AclOperation::Write)),
     )
 }

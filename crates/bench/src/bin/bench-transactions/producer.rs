@@ -225,7 +225,8 @@ impl Producer {
                 let response: InitProducerIdResponse =
                     decode_response(frame, number, INIT_PRODUCER_ID)?;
                 if response.error_code == 0 {
-                    (self.id, self.epoch) = (response.producer_id.0, response.producer_epoch);
+                    self.id = response.producer_id.0;
+                    self.epoch = response.producer_epoch;
                     self.pending = Pending::Nothing;
                 }
                 response.error_code
@@ -262,7 +263,8 @@ impl Producer {
                 if response.error_code == 0 {
                     self.pending = Pending::Nothing;
                     if options.generation == 2 {
-                        (self.id, self.epoch) = (response.producer_id.0, response.producer_epoch);
+                        self.id = response.producer_id.0;
+                        self.epoch = response.producer_epoch;
                         self.next_sequence = 0;
                     }
                 }

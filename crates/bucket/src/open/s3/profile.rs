@@ -43,7 +43,7 @@ pub(crate) fn load(env: impl Fn(&str) -> Option<String>) -> Profile {
         region: take("region"),
         ca_bundle: take("ca_bundle"),
         use_fips_endpoint: take("use_fips_endpoint")
-            .is_some_and(|it| it.eq_ignore_ascii_case("true")),
+            .is_some_and(|value| value.eq_ignore_ascii_case("true")),
         unsupported,
     }
 }

@@ -39,7 +39,7 @@ impl Signing {
         region: &str,
     ) -> object_store::Result<HttpRequest> {
         if region != self.region {
-            let [old, new] = [&self.region, region].map(|it| self.endpoints.bucket_url(it));
+            let [old, new] = [&self.region, region].map(|region| self.endpoints.bucket_url(region));
             *request.uri_mut() = request
                 .uri()
                 .to_string()
@@ -86,11 +86,11 @@ impl Signing {
         let named = head
             .headers
             .get("x-amz-bucket-region")
-            .and_then(|it| it.to_str().ok());
+            .and_then(|value| value.to_str().ok());
         let named = named.or_else(|| element(std::str::from_utf8(&body).ok()?, "Region"));
         // The name becomes a part of a host name.
-        let is_label = |it: &&str| {
-            !it.is_empty() && it.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-')
+        let is_label = |name: &&str| {
+            !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-')
         };
         let named = named.filter(is_label).map(str::to_owned);
         Ok((HttpResponse::from_parts(head, body.into()), named))
@@ -106,9 +106,9 @@ impl HttpService for Signing {
             .clone()
             .unwrap_or_else(|| self.region.clone());
         let (mut response, mut named) = self.send(request.clone(), &region).await?;
-        if let Some(other) = named.take_if(|it| *it != region) {
+        if let Some(other) = named.take_if(|named| *named != region) {
             (response, named) = self.send(request, &other).await?;
-            *self.found_region.lock() = Some(other).filter(|it| *it != self.region);
+            *self.found_region.lock() = Some(other).filter(|found| *found != self.region);
         }
         let Some(region) = named.filter(|_| response.status() == StatusCode::MOVED_PERMANENTLY)
         else {

@@ -62,15 +62,16 @@ pub struct ApplyOptions {
 }
 
 pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
-    let wanted = file::parse(&read_text(&options.file)?).map_err(|it| options.refusal(it))?;
-    for it in options
+    let wanted =
+        file::parse(&read_text(&options.file)?).map_err(|mistakes| options.refusal(mistakes))?;
+    for section in options
         .prune
         .iter()
-        .filter(|it| !wanted.sections.contains_key(it))
+        .filter(|section| !wanted.sections.contains_key(section))
     {
         note(&format!(
             "the file has no section {}, so none are pruned",
-            it.key()
+            section.key()
         ));
     }
     with_change(&options.connect, true, async |router| {
@@ -83,19 +84,19 @@ pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
         }
         readings(&plan)
             .into_iter()
-            .for_each(|(line, it)| note(&options.at(line, &it)));
+            .for_each(|(line, reading)| note(&options.at(line, &reading)));
         if !options.connect.json {
             let shown = std::io::stdout().write_all(text(&plan).as_bytes());
-            shown.map_err(|it| {
+            shown.map_err(|error| {
                 AdminError::Refused(format!(
-                    "cannot show the plan, so nothing was changed: {it}"
+                    "cannot show the plan, so nothing was changed: {error}"
                 ))
             })?;
         }
         let is_dry_run = options.dry_run || options.check;
         let total = count(plan.steps.len() as u64, "change");
         let lacks_flag =
-            !options.allow_removal && plan.steps.iter().any(|it| !it.removals.is_empty());
+            !options.allow_removal && plan.steps.iter().any(|step| !step.removals.is_empty());
         let (done, problem) = if lacks_flag {
             (
                 0,
@@ -106,7 +107,7 @@ pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
         } else {
             carry_out(router, options, &wanted, &plan).await
         };
-        problem.iter().for_each(|it| note(it));
+        problem.iter().for_each(|problem| note(problem));
         let (summary, has_problems) = match &problem {
             _ if plan.steps.is_empty() => ("nothing to change".to_owned(), false),
             _ if is_dry_run => (format!("dry run: would have made {total}"), options.check),
@@ -164,12 +165,12 @@ async fn carry_out(
             }
         };
         let rest = Plan::new(wanted, &live, &options.prune).steps;
-        let differs = rest.first().map(|it| {
+        let differs = rest.first().map(|step| {
             options.at(
-                it.line,
+                step.line,
                 &format!(
                     "the cluster took all changes, but still differs: {}",
-                    it.subject
+                    step.subject
                 ),
             )
         });
@@ -186,21 +187,23 @@ fn readings(plan: &Plan<'_>) -> Vec<(usize, String)> {
     for step in plan
         .steps
         .iter()
-        .filter(|it| !matches!(it.action, Action::Delete))
+        .filter(|step| !matches!(step.action, Action::Delete))
     {
-        all.extend(
-            step.values
-                .iter()
-                .filter_map(|it| Some((it.line?, setting::reading(&it.name, it.new.as_ref()?)?))),
-        );
-        let is_pattern = |it: &String| it == "*" || it == "<default>" || it.starts_with("User:");
+        all.extend(step.values.iter().filter_map(|difference| {
+            Some((
+                difference.line?,
+                setting::reading(&difference.name, difference.new.as_ref()?)?,
+            ))
+        }));
+        let is_pattern =
+            |name: &String| name == "*" || name == "<default>" || name.starts_with("User:");
         let doubt = match step.request {
-            Request::AddAcl(it) => acls::doubts(it).next().map(|why| format!("this ACL may match nothing, because {why}")),
-            Request::Quota(it) if it.0.values().flatten().any(is_pattern) => Some("this quota may match nothing: write a name without User:, or 'default: user' for all".to_owned()),
+            Request::AddAcl(acl) => acls::doubts(acl).next().map(|why| format!("this ACL may match nothing, because {why}")),
+            Request::Quota(entity) if entity.0.values().flatten().any(is_pattern) => Some("this quota may match nothing: write a name without User:, or 'default: user' for all".to_owned()),
             Request::Grow(..) => Some("with more partitions, new records of a key may go to another one".to_owned()),
             _ => None,
         };
-        all.extend(doubt.map(|it| (step.line, it)));
+        all.extend(doubt.map(|doubt| (step.line, doubt)));
     }
     all.sort();
     all.dedup();
@@ -216,20 +219,20 @@ fn text(plan: &Plan<'_>) -> String {
             Action::Delete => "- delete",
         };
         lines.push(format!("{verb} {}", step.subject));
-        for it in &step.values {
-            let [old, new] = [&it.old, &it.new].map(|value| {
+        for difference in &step.values {
+            let [old, new] = [&difference.old, &difference.new].map(|value| {
                 value.as_ref().map(|value| {
-                    setting::with_unit(&it.name, value).unwrap_or_else(|| value.clone())
+                    setting::with_unit(&difference.name, value).unwrap_or_else(|| value.clone())
                 })
             });
-            let old = old.map(|it| it + " -> ").unwrap_or_default();
+            let old = old.map(|value| value + " -> ").unwrap_or_default();
             lines.push(format!(
                 "    {}: {old}{}",
-                it.name,
+                difference.name,
                 new.as_deref().unwrap_or("the default")
             ));
         }
-        lines.extend(step.removals.iter().map(|it| format!("  ! {it}")));
+        lines.extend(step.removals.iter().map(|removal| format!("  ! {removal}")));
     }
     if !plan.kept.is_empty() {
         lines.push("not in the file, and kept without --prune:".to_owned());
@@ -237,13 +240,13 @@ fn text(plan: &Plan<'_>) -> String {
             plan.kept
                 .iter()
                 .take(MAX_KEPT_LINES)
-                .map(|it| format!("    {it}")),
+                .map(|subject| format!("    {subject}")),
         );
         let more = plan.kept.len().saturating_sub(MAX_KEPT_LINES);
         lines.extend((more > 0).then(|| format!("    and {more} more, which --json lists")));
     }
     lines
         .iter()
-        .map(|it| printable::text(it.as_bytes()) + "\n")
+        .map(|line| printable::text(line.as_bytes()) + "\n")
         .collect()
 }

@@ -59,7 +59,7 @@ pub struct DumpClusterOptions {
 pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
     let only = &options.only;
     let scope = Wanted {
-        sections: only.iter().map(|it| (*it, 0)).collect(),
+        sections: only.iter().map(|section| (*section, 0)).collect(),
         cluster: only.contains(&Section::Cluster).then(Default::default),
         ..Wanted::default()
     };
@@ -67,16 +67,16 @@ pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
         let live = live::read(router, &scope, only).await?;
         let document = document(&live, only);
         let mut text = String::new();
-        for it in omissions(router, &live, only).await {
-            note(&it);
-            text += &format!("# {}\n", printable::text(it.as_bytes()));
+        for omission in omissions(router, &live, only).await {
+            note(&omission);
+            text += &format!("# {}\n", printable::text(omission.as_bytes()));
         }
         text += &yaml(&document).join("\n");
         let mut result = output(&options.connect, &document, text, false)?;
-        if let Some(path) = options.file.as_ref().filter(|it| it.as_os_str() != "-") {
+        if let Some(path) = options.file.as_ref().filter(|path| path.as_os_str() != "-") {
             let written = replace(path, &(std::mem::take(&mut result.text) + "\n"));
-            written.map_err(|it| {
-                AdminError::Refused(format!("cannot write {}: {it}", path.display()))
+            written.map_err(|error| {
+                AdminError::Refused(format!("cannot write {}: {error}", path.display()))
             })?;
             note(&format!(
                 "wrote cluster {} to {}",
@@ -90,7 +90,7 @@ pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
 
 /// Half a file would still be valid, and would prune the other half.
 fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
-    if path.metadata().is_ok_and(|it| !it.is_file()) {
+    if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return std::fs::write(path, text);
     }
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -106,9 +106,10 @@ fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
 }
 
 async fn omissions(router: &Router, live: &Live, only: &[Section]) -> Vec<String> {
-    let secrets = live.cluster.iter().filter(|it| !it.1.is_own);
-    let mut all =
-        Vec::from_iter(secrets.map(|it| format!("the file omits {}, which may be a secret", it.0)));
+    let secrets = live.cluster.iter().filter(|setting| !setting.1.is_own);
+    let mut all = Vec::from_iter(
+        secrets.map(|secret| format!("the file omits {}, which may be a secret", secret.0)),
+    );
     if only.contains(&Section::Topics) {
         all.extend(visibility::warning(router).await.map(str::to_owned));
     }
@@ -116,17 +117,18 @@ async fn omissions(router: &Router, live: &Live, only: &[Section]) -> Vec<String
 }
 
 pub(super) fn document(live: &Live, only: &[Section]) -> Value {
-    let topics = live.topics.iter().map(|(name, it)| {
-        let mut topic = json!({"partitions": it.partitions, "replication_factor": it.replicas});
-        if managed(&it.settings).next().is_some() {
-            topic["settings"] = values(&it.settings);
+    let topics = live.topics.iter().map(|(name, live_topic)| {
+        let mut topic =
+            json!({"partitions": live_topic.partitions, "replication_factor": live_topic.replicas});
+        if managed(&live_topic.settings).next().is_some() {
+            topic["settings"] = values(&live_topic.settings);
         }
         (name, topic)
     });
     let groups = live
         .groups
         .iter()
-        .filter(|it| managed(it.1).next().is_some());
+        .filter(|group| managed(group.1).next().is_some());
     let quotas = live.quotas.iter().map(|(entity, limits)| {
         let mut quota = values(limits);
         for (key, kind) in ENTITIES {
@@ -141,37 +143,40 @@ pub(super) fn document(live: &Live, only: &[Section]) -> Value {
     let mut all = json!({
         "cluster": {"settings": values(&live.cluster)},
         "topics": Value::from_iter(topics),
-        "groups": Value::from_iter(groups.map(|it| (it.0, json!({"settings": values(it.1)})))),
-        "acls": live.acls.as_ref().map(|it| acls(it.iter())),
+        "groups": Value::from_iter(groups.map(|group| (group.0, json!({"settings": values(group.1)})))),
+        "acls": live.acls.as_ref().map(|stored| acls(stored.iter())),
         "quotas": Value::from_iter(quotas),
     });
     only.iter()
-        .map(|it| (it.key(), all[it.key()].take()))
-        .filter(|it| !it.1.is_null())
+        .map(|section| (section.key(), all[section.key()].take()))
+        .filter(|section| !section.1.is_null())
         .collect()
 }
 
 fn acls<'a>(all: impl Iterator<Item = &'a Acl>) -> Value {
     let mut entries = BTreeMap::new();
     for Acl { pattern, entry } in all {
-        let it = entries
+        let object = entries
             .entry((&entry.principal, pattern, &entry.host))
             .or_insert_with(|| json!({"principal": entry.principal}));
-        for (key, kind) in RESOURCES.into_iter().filter(|it| it.1 == pattern.kind) {
-            it[key] = if kind == ResourceType::Cluster {
+        for (key, kind) in RESOURCES
+            .into_iter()
+            .filter(|resource| resource.1 == pattern.kind)
+        {
+            object[key] = if kind == ResourceType::Cluster {
                 json!(true)
             } else {
                 json!(pattern.name)
             };
         }
         if pattern.pattern_type == PatternType::Prefixed {
-            it["prefixed"] = json!(true);
+            object["prefixed"] = json!(true);
         }
         if entry.host != "*" {
-            it["host"] = json!(entry.host);
+            object["host"] = json!(entry.host);
         }
         push(
-            &mut it[entry.permission.name().to_lowercase()],
+            &mut object[entry.permission.name().to_lowercase()],
             entry.operation.name(),
         );
     }
@@ -186,20 +191,20 @@ fn push(list: &mut Value, item: &str) {
 }
 
 fn values(all: &Described) -> Value {
-    Value::from_iter(managed(all).map(|(name, it)| {
+    Value::from_iter(managed(all).map(|(name, described)| {
         let unit = if name.ends_with("_byte_rate") {
             "bytes"
         } else {
             name
         };
         let reads_back = |text: &String| {
-            setting::parse(&format!(".{unit}={text}")).is_ok_and(|back| back.1 == it.value)
+            setting::parse(&format!(".{unit}={text}")).is_ok_and(|back| back.1 == described.value)
         };
         (
             name,
-            setting::with_unit(unit, &it.value)
+            setting::with_unit(unit, &described.value)
                 .filter(reads_back)
-                .unwrap_or_else(|| it.value.clone()),
+                .unwrap_or_else(|| described.value.clone()),
         )
     }))
 }
@@ -210,10 +215,10 @@ pub(super) fn yaml(value: &Value) -> Vec<String> {
     match (inline(value), value) {
         (None, Value::Object(map)) => {
             let mut entries = Vec::from_iter(map);
-            entries.sort_by_key(|it| {
+            entries.sort_by_key(|entry| {
                 ORDER
                     .iter()
-                    .position(|key| key == it.0)
+                    .position(|key| key == entry.0)
                     .unwrap_or(ORDER.len())
             });
             for (key, value) in entries {
@@ -221,13 +226,17 @@ pub(super) fn yaml(value: &Value) -> Vec<String> {
                     lines.push(format!("{}: {text}", scalar(key)));
                 } else {
                     lines.push(format!("{}:", scalar(key)));
-                    lines.extend(yaml(value).iter().map(|it| format!("  {it}")));
+                    lines.extend(yaml(value).iter().map(|line| format!("  {line}")));
                 }
             }
         }
         (None, Value::Array(items)) => {
-            let each = items.iter().flat_map(|it| yaml(it).into_iter().enumerate());
-            lines.extend(each.map(|(at, it)| format!("{} {it}", if at == 0 { '-' } else { ' ' })));
+            let each = items
+                .iter()
+                .flat_map(|value| yaml(value).into_iter().enumerate());
+            lines.extend(
+                each.map(|(at, line)| format!("{} {line}", if at == 0 { '-' } else { ' ' })),
+            );
         }
         (text, _) => lines.extend(text),
     }
@@ -253,15 +262,17 @@ fn inline(value: &Value) -> Option<String> {
 fn scalar(text: &str) -> String {
     let is_word = text
         .chars()
-        .all(|it| it.is_ascii_alphanumeric() || "._-:/".contains(it));
+        .all(|character| character.is_ascii_alphanumeric() || "._-:/".contains(character));
     if is_word && text != "null" && text.ends_with(char::is_alphanumeric) && !text.starts_with(':')
     {
         return text.to_owned();
     }
-    let escaped = text.chars().map(|it| match it {
-        '"' | '\\' => format!("\\{it}"),
-        _ if it == ' ' || it.is_ascii_graphic() || it.is_alphanumeric() => it.to_string(),
-        _ => format!("\\U{:08x}", u32::from(it)),
+    let escaped = text.chars().map(|character| match character {
+        '"' | '\\' => format!("\\{character}"),
+        _ if character == ' ' || character.is_ascii_graphic() || character.is_alphanumeric() => {
+            character.to_string()
+        }
+        _ => format!("\\U{:08x}", u32::from(character)),
     });
     format!("\"{}\"", String::from_iter(escaped))
 }

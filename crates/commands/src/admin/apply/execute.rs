@@ -24,10 +24,10 @@ pub(super) async fn validate(router: &Router, steps: &[Step<'_>]) -> Result<Vec<
     for batch in batches(steps) {
         // The cluster's second step may be valid only after its first.
         let is_default =
-            |it: &Step<'_>| matches!(it.request, Request::Configure(Resource::Cluster));
-        let earlier = steps
-            .first()
-            .filter(|it| is_default(it) && is_default(&batch[0]) && !std::ptr::eq(*it, &batch[0]));
+            |step: &Step<'_>| matches!(step.request, Request::Configure(Resource::Cluster));
+        let earlier = steps.first().filter(|first| {
+            is_default(first) && is_default(&batch[0]) && !std::ptr::eq(*first, &batch[0])
+        });
         match router
             .retry(async || send(router, batch, earlier, true).await)
             .await
@@ -54,7 +54,7 @@ pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<E
             {
                 Ok(())
             }
-            result => result.inspect_err(|it| may_have_run |= it.may_have_run()),
+            result => result.inspect_err(|error| may_have_run |= error.may_have_run()),
         };
         match router.retry(attempt).await {
             Ok(()) => done += batch.len(),
@@ -66,7 +66,7 @@ pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<E
             let new = batch[0]
                 .values
                 .iter()
-                .filter_map(|it| Some((it.name.clone(), it.new.clone()?)));
+                .filter_map(|difference| Some((difference.name.clone(), difference.new.clone()?)));
             let new = Vec::from_iter(new);
             advice::print_table_cost(router, topic, &new).await;
             settings.extend(new);
@@ -79,12 +79,12 @@ pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<E
 fn batches<'a>(steps: &'a [Step<'a>]) -> impl Iterator<Item = &'a [Step<'a>]> {
     let runs = steps
         .chunk_by(|a, b| acl(a).is_some() && discriminant(&a.request) == discriminant(&b.request));
-    runs.flat_map(|it| it.chunks(ACLS_PER_REQUEST))
+    runs.flat_map(|run| run.chunks(ACLS_PER_REQUEST))
 }
 
 fn acl<'a>(step: &Step<'a>) -> Option<&'a Acl> {
     match step.request {
-        Request::AddAcl(it) | Request::DeleteAcl(it) => Some(it),
+        Request::AddAcl(acl) | Request::DeleteAcl(acl) => Some(acl),
         _ => None,
     }
 }
@@ -98,27 +98,35 @@ async fn send(
     let values = earlier
         .into_iter()
         .chain(&batch[..1])
-        .flat_map(|it| &it.values)
-        .map(|it| (it.name.clone(), it.new.clone()));
+        .flat_map(|step| &step.values)
+        .map(|difference| (difference.name.clone(), difference.new.clone()));
     let all = Vec::from_iter(batch.iter().filter_map(acl).cloned());
     match batch[0].request {
-        Request::CreateTopic(name, it) => {
-            let settings =
-                Vec::from_iter(it.settings.iter().map(|it| (it.0.clone(), it.1.0.clone())));
+        Request::CreateTopic(name, topic) => {
+            let settings = Vec::from_iter(
+                topic
+                    .settings
+                    .iter()
+                    .map(|setting| (setting.0.clone(), setting.1.0.clone())),
+            );
             topics::create(
                 router,
                 name,
-                it.partitions.map(|it| it.0),
-                it.replicas.map(|it| it.0),
+                topic.partitions.map(|partitions| partitions.0),
+                topic.replicas.map(|replicas| replicas.0),
                 &settings,
                 is_dry_run,
             )
             .await
         }
         Request::Grow(name, total) => topics::grow(router, name, total, is_dry_run).await,
-        Request::Configure(it) => it.alter(router, &Vec::from_iter(values), is_dry_run).await,
+        Request::Configure(resource) => {
+            resource
+                .alter(router, &Vec::from_iter(values), is_dry_run)
+                .await
+        }
         Request::Quota(entity) => {
-            let limits = values.map(|(key, it)| (key, it.and_then(|it| it.parse().ok())));
+            let limits = values.map(|(key, value)| (key, value.and_then(|text| text.parse().ok())));
             quotas::alter(router, entity, &Vec::from_iter(limits), is_dry_run).await
         }
         Request::DeleteTopic(..) if is_dry_run => Ok(()),
@@ -149,11 +157,12 @@ fn blame(step: &Step<'_>, why: String) -> Mistake {
     let text = why
         .to_lowercase()
         .replace("replication factor", "replication_factor");
-    let mut words = text.split(|it: char| !it.is_alphanumeric() && !"._-".contains(it));
+    let mut words =
+        text.split(|character: char| !character.is_alphanumeric() && !"._-".contains(character));
     let line = words.find_map(|word| {
         step.values
             .iter()
-            .find(|it| it.name.eq_ignore_ascii_case(word))?
+            .find(|difference| difference.name.eq_ignore_ascii_case(word))?
             .line
     });
     Mistake {

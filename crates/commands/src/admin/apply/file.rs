@@ -16,10 +16,10 @@ use crate::admin::apply::yaml::{self, Map, Mistake, Node, Result};
 
 /// Fails with the first mistake of each entry.
 pub(super) fn parse(text: &str) -> std::result::Result<Wanted, Vec<Mistake>> {
-    let root = yaml::parse(text).map_err(|it| vec![it])?;
+    let root = yaml::parse(text).map_err(|mistake| vec![mistake])?;
     let sections = root
         .fields(&Section::ALL.map(Section::key))
-        .map_err(|it| vec![it])?;
+        .map_err(|mistake| vec![mistake])?;
     let mut wanted = Wanted::default();
     let mut results = Vec::new();
     for section in Section::ALL {
@@ -32,12 +32,12 @@ pub(super) fn parse(text: &str) -> std::result::Result<Wanted, Vec<Mistake>> {
         match (section, node.map()) {
             // A file that was cut off here must not prune everything.
             _ if node.is_null() => results.push(Err(node.wrong("this section is empty: remove it, or write {} for no topics or groups, and [] for no ACLs or quotas"))),
-            (Section::Acls, _) => results.extend(items.map(|it| acl(all, it))),
-            (Section::Quotas, _) => results.extend(items.map(|it| quota(all, it))),
+            (Section::Acls, _) => results.extend(items.map(|entry| acl(all, entry))),
+            (Section::Quotas, _) => results.extend(items.map(|entry| quota(all, entry))),
             (_, Err(mistake)) => results.push(Err(mistake)),
             (Section::Cluster, _) => results.push(cluster(all, node)),
-            (Section::Topics, Ok(map)) => results.extend(map.iter().map(|it| topic(all, it.0, it.1))),
-            (Section::Groups, Ok(map)) => results.extend(map.iter().map(|it| group(all, it.0, it.1))),
+            (Section::Topics, Ok(map)) => results.extend(map.iter().map(|entry| topic(all, entry.0, entry.1))),
+            (Section::Groups, Ok(map)) => results.extend(map.iter().map(|entry| group(all, entry.0, entry.1))),
         }
     }
     let mistakes = Vec::from_iter(results.into_iter().filter_map(Result::err));
@@ -51,15 +51,15 @@ pub(super) fn parse(text: &str) -> std::result::Result<Wanted, Vec<Mistake>> {
 fn cluster(wanted: &mut Wanted, node: &Node) -> Result<()> {
     let fields = node.fields(&["id", "settings"])?;
     let all = settings(fields)?;
-    if let Some((name, it)) = all.iter().find(|it| may_be_secret(it.0)) {
+    if let Some((name, setting)) = all.iter().find(|setting| may_be_secret(setting.0)) {
         return Err(Mistake {
-            line: it.1,
+            line: setting.1,
             why: format!(
                 "{name} is no broker setting, or may be a secret: set those with 'strandline configs set'"
             ),
         });
     }
-    wanted.cluster = fields.get("settings").map(|it| (all, it.line));
+    wanted.cluster = fields.get("settings").map(|node| (all, node.line));
     if let Some(id) = fields.get("id") {
         wanted.cluster_id = Some((id.text()?.to_owned(), id.line));
     }
@@ -68,7 +68,7 @@ fn cluster(wanted: &mut Wanted, node: &Node) -> Result<()> {
 
 fn topic(wanted: &mut Wanted, name: &str, node: &Node) -> Result<()> {
     if TopicName::new(name)
-        .map_err(|it| node.wrong(it.to_string()))?
+        .map_err(|error| node.wrong(error.to_string()))?
         .is_internal()
     {
         return Err(node.wrong(format!(
@@ -146,17 +146,17 @@ fn acl(wanted: &mut Wanted, node: &Node) -> Result<()> {
     let fields = node.fields(
         &[
             &["principal", "allow", "deny", "host", "prefixed"],
-            &RESOURCES.map(|it| it.0)[..],
+            &RESOURCES.map(|resource| resource.0)[..],
         ]
         .concat(),
     )?;
     let resources = Vec::from_iter(
         RESOURCES
             .iter()
-            .filter_map(|it| Some((it.1, fields.get(it.0)?))),
+            .filter_map(|resource| Some((resource.1, fields.get(resource.0)?))),
     );
     let lists = [("allow", Permission::Allow), ("deny", Permission::Deny)]
-        .map(|it| Some((it.1, fields.get(it.0)?)));
+        .map(|list| Some((list.1, fields.get(list.0)?)));
     let (Some(principal), &[(kind, name)], true) = (
         fields.get("principal"),
         &*resources,
@@ -209,27 +209,28 @@ fn quota(wanted: &mut Wanted, node: &Node) -> Result<()> {
     let kind_of = |key: &str| {
         ENTITIES
             .iter()
-            .find(|it| it.0 == key)
-            .map(|it| it.1.to_owned())
+            .find(|entity| entity.0 == key)
+            .map(|entity| entity.1.to_owned())
     };
     let mut entity = Entity::default();
     let mut limits = Settings::new();
-    for (key, it) in node.map()?.iter().filter(|it| it.0 != "default") {
+    for (key, field) in node.map()?.iter().filter(|field| field.0 != "default") {
         if let Some(kind) = kind_of(key) {
-            entity.0.insert(kind, Some(it.text()?.to_owned()));
+            entity.0.insert(kind, Some(field.text()?.to_owned()));
         } else if QuotaKey::from_name(key).is_some() {
-            let value = quotas::parse_value(key, it.text()?)
-                .map_err(|why| it.wrong(format!("{key} {why}")))?;
-            limits.insert(key.clone(), (value.to_string(), it.line));
+            let value = quotas::parse_value(key, field.text()?)
+                .map_err(|why| field.wrong(format!("{key} {why}")))?;
+            limits.insert(key.clone(), (value.to_string(), field.line));
         } else {
-            return Err(it.wrong(format!("{key} is unknown here: expected user, client_id, ip, default, or a limit such as producer_byte_rate")));
+            return Err(field.wrong(format!("{key} is unknown here: expected user, client_id, ip, default, or a limit such as producer_byte_rate")));
         }
     }
-    for it in node.map()?.get("default").into_iter().flat_map(Node::items) {
-        let kind = kind_of(it.text()?).filter(|kind| !entity.0.contains_key(kind));
+    for default in node.map()?.get("default").into_iter().flat_map(Node::items) {
+        let kind = kind_of(default.text()?).filter(|kind| !entity.0.contains_key(kind));
         entity.0.insert(
             kind.ok_or_else(|| {
-                it.wrong("default takes user, client_id or ip, unless the quota names that one")
+                default
+                    .wrong("default takes user, client_id or ip, unless the quota names that one")
             })?,
             None,
         );

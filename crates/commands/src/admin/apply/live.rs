@@ -77,7 +77,12 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
         .sections
         .get(&Section::Acls)
         .is_some_and(|line| *line > 0);
-    if wanted.cluster.as_ref().is_some_and(|it| !it.0.is_empty()) || plans_acls {
+    if wanted
+        .cluster
+        .as_ref()
+        .is_some_and(|cluster| !cluster.0.is_empty())
+        || plans_acls
+    {
         for id in router.brokers() {
             let found = describe(router, To::Broker(id), BROKER, vec![id.to_string()]).await;
             live.brokers.extend(
@@ -92,13 +97,13 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
         let names = live
             .topics
             .keys()
-            .filter(|it| whole.contains(&Section::Topics) || wanted.topics.contains_key(*it));
+            .filter(|name| whole.contains(&Section::Topics) || wanted.topics.contains_key(*name));
         for (name, settings) in
             describe(router, To::Controller, TOPIC, names.cloned().collect()).await?
         {
             live.topics
                 .entry(name)
-                .and_modify(|it| it.settings = settings);
+                .and_modify(|topic| topic.settings = settings);
         }
     }
     if has(Section::Groups) {
@@ -112,11 +117,11 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
         live.acls = acls::all(router).await?;
     }
     if has(Section::Quotas) {
-        let own = |(key, it): (String, f64)| {
+        let own = |(key, limit): (String, f64)| {
             (
                 key,
                 Setting {
-                    value: it.to_string(),
+                    value: limit.to_string(),
                     is_own: true,
                     ..Setting::default()
                 },
@@ -124,7 +129,7 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
         };
         let all = quotas::describe(router).await?.into_iter();
         live.quotas = all
-            .map(|it| (it.0, it.1.into_iter().map(own).collect()))
+            .map(|quota| (quota.0, quota.1.into_iter().map(own).collect()))
             .collect();
     }
     Ok(live)
@@ -134,16 +139,16 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
 async fn names(router: &Router, kind: Kind) -> Result<Vec<String>> {
     let request =
         ListConfigResourcesRequest::default().with_resource_types(vec![kind.resource_type]);
-    let it = router.send(To::Controller, &request).await?;
+    let response = router.send(To::Controller, &request).await?;
     check(
         &format!("the list of all {}s", kind.title),
-        it.error_code,
+        response.error_code,
         None,
     )?;
-    Ok(it
+    Ok(response
         .config_resources
         .iter()
-        .map(|it| it.resource_name.to_string())
+        .map(|resource| resource.resource_name.to_string())
         .collect())
 }
 
@@ -166,32 +171,35 @@ async fn topics(router: &Router) -> Result<BTreeMap<String, LiveTopic>> {
     let moves = router.send(To::Controller, &request).await?.topics;
     let mut targets = HashMap::new();
     for topic in &moves {
-        targets.extend(topic.partitions.iter().map(|it| {
+        targets.extend(topic.partitions.iter().map(|partition| {
             (
-                (topic.name.as_str(), it.partition_index),
-                it.replicas.len().saturating_sub(it.removing_replicas.len()),
+                (topic.name.as_str(), partition.partition_index),
+                partition
+                    .replicas
+                    .len()
+                    .saturating_sub(partition.removing_replicas.len()),
             )
         }));
     }
     let request = metadata_request(None).with_include_topic_authorized_operations(true);
     let mut all = BTreeMap::new();
     let found = router.send(To::Controller, &request).await?.topics;
-    for topic in found.iter().filter(|it| !it.is_internal) {
+    for topic in found.iter().filter(|topic| !topic.is_internal) {
         let name = topic.name.as_ref().ok_or_else(incomplete)?.as_str();
-        let replicas = topic.partitions.iter().map(|it| {
+        let replicas = topic.partitions.iter().map(|partition| {
             targets
-                .get(&(name, it.partition_index))
+                .get(&(name, partition.partition_index))
                 .copied()
-                .unwrap_or(it.replica_nodes.len())
+                .unwrap_or(partition.replica_nodes.len())
         });
-        let it = LiveTopic {
+        let live_topic = LiveTopic {
             id: TopicId(topic.topic_id),
             partitions: topic.partitions.len() as i32,
             replicas: replicas.min().ok_or_else(incomplete)? as i16,
             may_delete: allows(topic.topic_authorized_operations, AclOperation::Delete),
             settings: Described::new(),
         };
-        all.insert(name.to_owned(), it);
+        all.insert(name.to_owned(), live_topic);
     }
     Ok(all)
 }
@@ -204,23 +212,28 @@ async fn describe(
 ) -> Result<BTreeMap<String, Described>> {
     let mut all = BTreeMap::new();
     for some in names.chunks(RESOURCES_PER_REQUEST) {
-        let resources = some.iter().map(|it| {
+        let resources = some.iter().map(|name| {
             DescribeConfigsResource::default()
                 .with_resource_type(kind.resource_type)
-                .with_resource_name(string(it))
+                .with_resource_name(string(name))
                 .with_configuration_keys(None)
         });
         let request = DescribeConfigsRequest::default()
             .with_include_synonyms(true)
             .with_resources(resources.collect());
-        for it in router.send(to, &request).await?.results {
-            let title = format!("the settings of {} {}", kind.title, it.resource_name);
-            check(title.trim_end(), it.error_code, it.error_message.as_deref())?;
+        for result in router.send(to, &request).await?.results {
+            let title = format!("the settings of {} {}", kind.title, result.resource_name);
+            check(
+                title.trim_end(),
+                result.error_code,
+                result.error_message.as_deref(),
+            )?;
             all.insert(
-                it.resource_name.to_string(),
-                it.configs
+                result.resource_name.to_string(),
+                result
+                    .configs
                     .iter()
-                    .filter_map(|it| setting(kind, it))
+                    .filter_map(|config| setting(kind, config))
                     .collect(),
             );
         }

@@ -68,10 +68,12 @@ impl<'a> Plan<'a> {
         let none = Described::new();
         plan.check(wanted, live, pruned);
         if let Some((settings, line)) = &wanted.cluster {
-            let removes = |it: &Difference| removal::of_default(live, &it.name, it.new.as_deref());
+            let removes = |difference: &Difference| {
+                removal::of_default(live, &difference.name, difference.new.as_deref())
+            };
             let (late, early) = differences(settings, &live.cluster)
                 .into_iter()
-                .partition(|it| removes(it).is_some());
+                .partition(|difference| removes(difference).is_some());
             for values in [early, late] {
                 plan.change(
                     Request::Configure(Resource::Cluster),
@@ -103,7 +105,7 @@ impl<'a> Plan<'a> {
             plan.change(Request::Quota(entity), *line, values, &|_| None);
         }
         for (acl, line) in &wanted.acls {
-            if live.acls.as_ref().is_some_and(|it| !it.contains(acl)) {
+            if live.acls.as_ref().is_some_and(|acls| !acls.contains(acl)) {
                 let step = plan.push(Action::Create, Request::AddAcl(acl), *line, Vec::new());
                 step.removals
                     .extend(removal::of_acl(live, acl).map(|why| format!("this ACL {why}")));
@@ -131,7 +133,7 @@ impl<'a> Plan<'a> {
         if let Some((id, line)) = wanted
             .cluster_id
             .as_ref()
-            .filter(|it| it.0 != live.cluster_id)
+            .filter(|wanted_id| wanted_id.0 != live.cluster_id)
         {
             wrong(
                 line,
@@ -155,7 +157,7 @@ impl<'a> Plan<'a> {
         for (name, (_, line)) in wanted
             .topics
             .iter()
-            .filter(|it| !live.topics.contains_key(it.0))
+            .filter(|topic| !live.topics.contains_key(topic.0))
         {
             if let Some(other) = names.insert(name.replace('.', "_"), name) {
                 wrong(
@@ -171,7 +173,7 @@ impl<'a> Plan<'a> {
             .get(&Section::Topics)
             .filter(|_| pruned.contains(&Section::Topics))
         {
-            for (name, _) in unlisted_topics(wanted, live).filter(|it| !it.1.may_delete) {
+            for (name, _) in unlisted_topics(wanted, live).filter(|topic| !topic.1.may_delete) {
                 wrong(line, format!("the ACLs do not allow deleting topic {name}"));
             }
         }
@@ -182,7 +184,9 @@ impl<'a> Plan<'a> {
             ("partitions", topic.partitions),
             (
                 "replication_factor",
-                topic.replicas.map(|it| (it.0.into(), it.1)),
+                topic
+                    .replicas
+                    .map(|replicas| (replicas.0.into(), replicas.1)),
             ),
         ];
         let sizes = sizes
@@ -200,7 +204,10 @@ impl<'a> Plan<'a> {
     }
 
     fn change_topic(&mut self, name: &'a str, topic: &Topic, line: usize, live: &LiveTopic) {
-        if let Some((_, line)) = topic.replicas.filter(|it| it.0 != live.replicas) {
+        if let Some((_, line)) = topic
+            .replicas
+            .filter(|replicas| replicas.0 != live.replicas)
+        {
             self.mistakes.push(Mistake { line, why: format!("topic {name} has the replication factor {}, and apply moves no replicas: use 'strandline partitions move --replication-factor'", live.replicas) });
         }
         match topic.partitions {
@@ -241,7 +248,13 @@ impl<'a> Plan<'a> {
         if !values.is_empty() {
             let removals = values
                 .iter()
-                .filter_map(|it| Some(format!("the change of {} {}", it.name, removes(it)?)))
+                .filter_map(|difference| {
+                    Some(format!(
+                        "the change of {} {}",
+                        difference.name,
+                        removes(difference)?
+                    ))
+                })
                 .collect();
             self.push(Action::Change, request, line, values).removals = removals;
         }
@@ -333,15 +346,15 @@ fn unlisted<'a>(
     match section {
         Section::Cluster => Vec::new(),
         Section::Topics => unlisted_topics(wanted, live)
-            .map(|it| (Request::DeleteTopic(it.0, it.1.id), Vec::new()))
+            .map(|topic| (Request::DeleteTopic(topic.0, topic.1.id), Vec::new()))
             .collect(),
         Section::Groups => {
             let all = live
                 .groups
                 .iter()
-                .filter(|it| !wanted.groups.contains_key(it.0));
-            all.map(|it| (Request::Configure(Resource::Group(it.0)), unset(it.1)))
-                .filter(|it| !it.1.is_empty())
+                .filter(|group| !wanted.groups.contains_key(group.0));
+            all.map(|group| (Request::Configure(Resource::Group(group.0)), unset(group.1)))
+                .filter(|change| !change.1.is_empty())
                 .collect()
         }
         Section::Acls => {
@@ -349,15 +362,17 @@ fn unlisted<'a>(
                 .acls
                 .iter()
                 .flatten()
-                .filter(|it| !wanted.acls.contains_key(it));
-            all.map(|it| (Request::DeleteAcl(it), Vec::new())).collect()
+                .filter(|acl| !wanted.acls.contains_key(acl));
+            all.map(|acl| (Request::DeleteAcl(acl), Vec::new()))
+                .collect()
         }
         Section::Quotas => {
             let all = live
                 .quotas
                 .iter()
-                .filter(|it| !wanted.quotas.contains_key(it.0));
-            all.map(|it| (Request::Quota(it.0), unset(it.1))).collect()
+                .filter(|quota| !wanted.quotas.contains_key(quota.0));
+            all.map(|quota| (Request::Quota(quota.0), unset(quota.1)))
+                .collect()
         }
     }
 }
@@ -369,30 +384,34 @@ fn unlisted_topics<'a>(
 ) -> impl Iterator<Item = (&'a String, &'a LiveTopic)> {
     live.topics
         .iter()
-        .filter(|it| !wanted.topics.contains_key(it.0) && !it.0.starts_with('_'))
+        .filter(|topic| !wanted.topics.contains_key(topic.0) && !topic.0.starts_with('_'))
 }
 
 fn differences(wanted: &Settings, live: &Described) -> Vec<Difference> {
     let set = wanted.iter().filter(|(name, new)| {
         !live
             .get(*name)
-            .is_some_and(|it| it.is_own && it.equals(&new.0))
+            .is_some_and(|setting| setting.is_own && setting.equals(&new.0))
     });
     let unset = managed(live)
-        .map(|it| it.0)
-        .filter(|it| !wanted.contains_key(*it));
-    Vec::from_iter(set.map(|it| it.0).chain(unset).map(|name| Difference {
-        name: name.clone(),
-        old: live.get(name).map(|it| it.value.clone()),
-        new: wanted.get(name).map(|it| it.0.clone()),
-        line: wanted.get(name).map(|it| it.1),
-    }))
+        .map(|setting| setting.0)
+        .filter(|name| !wanted.contains_key(*name));
+    Vec::from_iter(
+        set.map(|setting| setting.0)
+            .chain(unset)
+            .map(|name| Difference {
+                name: name.clone(),
+                old: live.get(name).map(|setting| setting.value.clone()),
+                new: wanted.get(name).map(|setting| setting.0.clone()),
+                line: wanted.get(name).map(|setting| setting.1),
+            }),
+    )
 }
 
 fn size(name: &str, old: Option<i32>, new: i32, line: usize) -> Difference {
     Difference {
         name: name.to_owned(),
-        old: old.map(|it| it.to_string()),
+        old: old.map(|count| count.to_string()),
         new: Some(new.to_string()),
         line: Some(line),
     }

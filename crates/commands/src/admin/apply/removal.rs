@@ -79,13 +79,13 @@ pub(super) fn of_acl(live: &Live, new: &Acl) -> Option<&'static str> {
     if new.entry.permission == Permission::Deny {
         return Some("removes access");
     }
-    (may_be_open(live) && !live.acls.iter().flatten().any(|it| covers(it, new)))
+    (may_be_open(live) && !live.acls.iter().flatten().any(|acl| covers(acl, new)))
         .then_some("removes the others' access if allow.everyone.if.no.acl.found is true")
 }
 
 /// Says what protection the pruning of an ACL can remove.
 pub(super) fn of_pruned_acl(live: &Live, wanted: &Wanted, old: &Acl) -> Option<&'static str> {
-    (may_be_open(live) && !wanted.acls.keys().any(|it| covers(it, old)))
+    (may_be_open(live) && !wanted.acls.keys().any(|acl| covers(acl, old)))
         .then_some("this opens the resource to all if allow.everyone.if.no.acl.found is true")
 }
 
@@ -93,8 +93,8 @@ fn may_be_open(live: &Live) -> bool {
     let mut values = live
         .brokers
         .iter()
-        .filter_map(|it| it.get("allow.everyone.if.no.acl.found"));
-    live.brokers.is_empty() || values.any(|it| it.equals("true"))
+        .filter_map(|broker| broker.get("allow.everyone.if.no.acl.found"));
+    live.brokers.is_empty() || values.any(|setting| setting.equals("true"))
 }
 
 fn covers(

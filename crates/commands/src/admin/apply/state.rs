@@ -105,8 +105,9 @@ impl Setting {
     pub(super) fn equals(&self, other: &str) -> bool {
         let a = self.value.trim();
         let b = other.trim();
-        let items =
-            |text: &str| BTreeSet::from_iter(text.split(',').map(|it| it.trim().to_lowercase()));
+        let items = |text: &str| {
+            BTreeSet::from_iter(text.split(',').map(|part| part.trim().to_lowercase()))
+        };
         if self.is_text {
             a == b
         } else if let Ok(a) = a.parse::<i64>()
@@ -114,7 +115,7 @@ impl Setting {
         {
             a == b
         } else {
-            items(a) == items(b) || a.parse::<f64>().is_ok_and(|it| Ok(it) == b.parse())
+            items(a) == items(b) || a.parse::<f64>().is_ok_and(|number| Ok(number) == b.parse())
         }
     }
 }
@@ -122,5 +123,5 @@ impl Setting {
 /// Returns the settings that belong in a file. A replica move sets and removes its own throttles.
 pub(super) fn managed(all: &Described) -> impl Iterator<Item = (&String, &Setting)> {
     all.iter()
-        .filter(|it| it.1.is_own && !it.0.contains(".replication.throttled."))
+        .filter(|setting| setting.1.is_own && !setting.0.contains(".replication.throttled."))
 }

@@ -24,7 +24,7 @@ fn cluster(text: &str) -> Live {
             )
         }))
     };
-    let it = file::parse(text).unwrap();
+    let wanted = file::parse(text).unwrap();
     let topic = |settings| LiveTopic {
         id: TopicId::ZERO,
         partitions: 2,
@@ -33,25 +33,25 @@ fn cluster(text: &str) -> Live {
         settings: own(settings),
     };
     Live {
-        brokers: vec![own(it.cluster.map_or_else(
+        brokers: vec![own(wanted.cluster.map_or_else(
             || [("log.retention.hours".to_owned(), ("168".to_owned(), 0))].into(),
-            |it| it.0,
+            |cluster| cluster.0,
         ))],
-        topics: it
+        topics: wanted
             .topics
             .into_iter()
-            .map(|it| (it.0, topic(it.1.0.settings)))
+            .map(|entry| (entry.0, topic(entry.1.0.settings)))
             .collect(),
-        groups: it
+        groups: wanted
             .groups
             .into_iter()
-            .map(|it| (it.0, own(it.1.0)))
+            .map(|group| (group.0, own(group.1.0)))
             .collect(),
-        acls: Some(it.acls.into_keys().collect()),
-        quotas: it
+        acls: Some(wanted.acls.into_keys().collect()),
+        quotas: wanted
             .quotas
             .into_iter()
-            .map(|it| (it.0, own(it.1.0)))
+            .map(|quota| (quota.0, own(quota.1.0)))
             .collect(),
         ..Live::default()
     }
@@ -65,7 +65,7 @@ fn steps(old: &str, new: &str, pruned: &[Section]) -> Vec<String> {
     assert_eq!(plan.mistakes, []);
     plan.steps
         .iter()
-        .map(|it| it.subject.clone() + &"!".repeat(it.removals.len()))
+        .map(|step| step.subject.clone() + &"!".repeat(step.removals.len()))
         .collect()
 }
 
@@ -110,8 +110,10 @@ fn a_mistake_names_its_line() {
         (&"- ".repeat(99), 1, "levels"),
     ] {
         let live = cluster("topics: {a: {}}");
-        let found =
-            file::parse(text).map_or_else(|it| it, |it| Plan::new(&it, &live, &[]).mistakes);
+        let found = file::parse(text).map_or_else(
+            |mistakes| mistakes,
+            |wanted| Plan::new(&wanted, &live, &[]).mistakes,
+        );
         assert!(
             found
                 .iter()
@@ -125,7 +127,7 @@ fn a_mistake_names_its_line() {
 fn aliases_share_settings_within_a_limit() {
     let shared = "x-usual: &u {a.ms: 1s, b: 1}\ntopics: {t: {settings: {<<: *u, b: 2}}}";
     assert!(steps("topics: {t: {settings: {a.ms: 1000, b: 2.0}}}", shared, &[]).is_empty());
-    let doubling = (1..99).map(|it| format!("x-{it}: &{it} [*{0}, *{0}]\n", it - 1));
+    let doubling = (1..99).map(|level| format!("x-{level}: &{level} [*{0}, *{0}]\n", level - 1));
     let found = file::parse(&format!("x-0: &0 a\n{}", String::from_iter(doubling)));
     assert!(found.err().unwrap()[0].why.contains("128 MiB"));
 }
@@ -154,7 +156,7 @@ fn a_setting_needs_the_flag_only_in_the_direction_that_removes_records() {
         ),
     ] {
         let [safe, lossy] =
-            [safe, lossy].map(|it| format!("topics: {{t: {{settings: {{{it}}}}}}}"));
+            [safe, lossy].map(|setting| format!("topics: {{t: {{settings: {{{setting}}}}}}}"));
         assert_eq!(
             steps(&safe, &lossy, &[]),
             ["settings of topic t!"],

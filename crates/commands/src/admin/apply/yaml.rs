@@ -38,7 +38,7 @@ enum Value {
 
 pub(super) fn parse(text: &str) -> Result<Node> {
     // The parser would take this for the end of the file.
-    if let Some(at) = text.lines().position(|it| it.contains('\0')) {
+    if let Some(at) = text.lines().position(|line| line.contains('\0')) {
         return Err(Mistake {
             line: at + 1,
             why: "this line has a NUL character".to_owned(),
@@ -100,8 +100,8 @@ impl Node {
     /// Returns a map that has only known keys.
     pub(super) fn fields(&self, known: &[&str]) -> Result<&Map> {
         let is_known = |key: &str| known.contains(&key) || key.starts_with("x-");
-        match self.map()?.iter().find(|it| !is_known(it.0)) {
-            Some((key, it)) => Err(it.wrong(format!(
+        match self.map()?.iter().find(|field| !is_known(field.0)) {
+            Some((key, node)) => Err(node.wrong(format!(
                 "{key} is unknown here: expected one of {}",
                 known.join(", ")
             ))),
@@ -178,25 +178,25 @@ impl<'a> Reader<'a> {
     }
 
     fn event(&mut self) -> Result<Option<(Event<'a>, Span)>> {
-        let is_frame = |it: &Event<'_>| {
+        let is_frame = |event: &Event<'_>| {
             matches!(
-                it,
+                event,
                 Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd
             )
         };
         let found = self
             .parser
-            .find(|it| !it.as_ref().is_ok_and(|it| is_frame(&it.0)))
+            .find(|parsed| !parsed.as_ref().is_ok_and(|event| is_frame(&event.0)))
             .transpose();
-        found.map_err(|it| {
-            let hint = if it.info().contains("alias") {
+        found.map_err(|error| {
+            let hint = if error.info().contains("alias") {
                 "; a * needs quotes"
             } else {
                 ""
             };
             Mistake {
-                line: it.marker().line(),
-                why: format!("this is not valid YAML: {}{hint}", it.info()),
+                line: error.marker().line(),
+                why: format!("this is not valid YAML: {}{hint}", error.info()),
             }
         })
     }

@@ -29,7 +29,7 @@ impl Offers {
         let Self { flag, file, named } = self;
         if !flag.is_empty() {
             // The current profile's password must not go to another cluster.
-            let is_same = |it: &Source| matches!(it.servers(), Ok(Some(own)) if flag.iter().all(|it| own.contains(it)));
+            let is_same = |source: &Source| matches!(source.servers(), Ok(Some(own)) if flag.iter().all(|server| own.contains(server)));
             let login = file.or(named).or_else(|| current().ok()?.filter(is_same));
             return Ok(Choice {
                 servers: flag,
@@ -58,7 +58,7 @@ impl Offers {
         let servers = source
             .servers()?
             .ok_or_else(|| AdminError::usage(format!("{title} has no bootstrap.servers")))?;
-        if of_file.is_some_and(|it| it != servers) {
+        if of_file.is_some_and(|file_servers| file_servers != servers) {
             return Err(AdminError::usage(format!(
                 "{title} and --command-config name different brokers: choose with --bootstrap-server"
             )));
@@ -92,8 +92,8 @@ mod tests {
             file: source(file),
             named: source(named),
         };
-        let it = offers.choose(|| Ok(source(current))).ok()?;
-        Some(format!("{} {}", it.servers[0].host, it.login.title))
+        let choice = offers.choose(|| Ok(source(current))).ok()?;
+        Some(format!("{} {}", choice.servers[0].host, choice.login.title))
     }
 
     #[test]

@@ -47,8 +47,8 @@ const PUBLIC: [&str; 10] = [
   strandline profile create prod --command-config ~/.config/kcat.conf
   strandline profile set prod --set sasl.username=alice --from-file sasl.password=alice.txt
   strandline topics list --profile prod")]
-#[command(mut_arg("bootstrap_server", |it| it.help("The brokers to save, separated by commas")))]
-#[command(mut_arg("profile", |it| it.help("The profile to copy or to show")))]
+#[command(mut_arg("bootstrap_server", |argument| argument.help("The brokers to save, separated by commas")))]
+#[command(mut_arg("profile", |argument| argument.help("The profile to copy or to show")))]
 pub struct ProfileOptions {
     #[command(subcommand)]
     action: Action,
@@ -112,14 +112,14 @@ pub(crate) fn profile(options: &ProfileOptions) -> Result<Output, AdminError> {
         || store::current()?.ok_or_else(|| AdminError::Refused("no profile is in use".to_owned()));
     let listing = match &options.action {
         Action::List => list()?,
-        Action::Create(it) if store::names()?.contains(&it.name) => {
+        Action::Create(edit) if store::names()?.contains(&edit.name) => {
             return Err(AdminError::Refused(format!(
                 "profile {} exists: change it with 'profile set'",
-                it.name
+                edit.name
             )));
         }
-        Action::Create(it) => save(it, ClientFile::default(), connect)?,
-        Action::Set(it) => save(it, store::load(&it.name)?.file()?, connect)?,
+        Action::Create(edit) => save(edit, ClientFile::default(), connect)?,
+        Action::Set(edit) => save(edit, store::load(&edit.name)?.file()?, connect)?,
         Action::Use { name, .. } => {
             Listing::new(json!({"profile": name})).line(&choose(name.as_deref())?)
         }
@@ -147,7 +147,7 @@ fn list() -> Result<Listing, AdminError> {
     let current = store::current()?;
     let rows = store::names()?.into_iter().map(|name| {
         // The list must also work while one profile is damaged.
-        let file = store::load(&name).and_then(|it| it.file()).unwrap_or_default();
+        let file = store::load(&name).and_then(|source| source.file()).unwrap_or_default();
         json!({"profile": name, "current": current.as_ref() == Some(&name), "brokers": file.get(ClientFile::SERVERS)})
     });
     Ok(Listing::of_rows(
@@ -160,7 +160,7 @@ fn show(name: &str) -> Result<Listing, AdminError> {
     let file = store::load(name)?.file()?;
     let path = store::path(name)?.display().to_string();
     let rows = Vec::from_iter(file.entries().map(|(name, value)| {
-        let is_public = PUBLIC.iter().any(|it| name.ends_with(it));
+        let is_public = PUBLIC.iter().any(|suffix| name.ends_with(suffix));
         json!({"name": name, "value": if is_public { value } else { "[hidden]" }})
     }));
     let listing = Listing::new(json!({"profile": name, "file": path, "settings": rows}));
@@ -177,7 +177,9 @@ fn choose(name: Option<&str>) -> Result<String, AdminError> {
             "{PROFILE_VARIABLE} is set, and wins over this choice"
         ));
     }
-    let target = name.map_or("localhost:9092".to_owned(), |it| format!("profile {it}"));
+    let target = name.map_or("localhost:9092".to_owned(), |name| {
+        format!("profile {name}")
+    });
     Ok(format!("commands that name no cluster now use {target}"))
 }
 
@@ -189,15 +191,15 @@ fn save(
     for (name, mut value) in new_settings(edit, connect)? {
         // The profile must work in every directory.
         if name.ends_with(".location") && value != "probe" && !value.contains("${") {
-            value = std::path::absolute(&value).map_or(value, |it| it.display().to_string());
+            value = std::path::absolute(&value).map_or(value, |path| path.display().to_string());
         }
         file.set(&name, Some(value));
     }
     let name = &edit.name;
-    for it in &edit.unset {
-        file.get(it)
-            .ok_or_else(|| AdminError::usage(format!("the profile has no setting {it:?}")))?;
-        file.set(it, None);
+    for setting in &edit.unset {
+        file.get(setting)
+            .ok_or_else(|| AdminError::usage(format!("the profile has no setting {setting:?}")))?;
+        file.set(setting, None);
     }
     if file
         .get("sasl.jaas.config")
@@ -233,12 +235,12 @@ fn new_settings(
     edit: &Edit,
     connect: &ConnectOptions,
 ) -> Result<Vec<(String, String)>, AdminError> {
-    let is_read = |name: &str| PREFIXES.iter().any(|it| name.starts_with(it));
+    let is_read = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     if let Some((name, _)) = edit
         .set
         .iter()
         .chain(&edit.from_file)
-        .find(|it| !is_read(&it.0))
+        .find(|setting| !is_read(&setting.0))
     {
         return Err(AdminError::usage(format!(
             "no command reads the setting {name:?}"
@@ -254,8 +256,8 @@ fn new_settings(
             source?
                 .file()?
                 .entries()
-                .filter(|it| is_read(it.0))
-                .map(|it| (it.0.to_owned(), it.1.to_owned())),
+                .filter(|entry| is_read(entry.0))
+                .map(|entry| (entry.0.to_owned(), entry.1.to_owned())),
         );
     }
     all.extend(edit.set.iter().cloned());

@@ -48,7 +48,7 @@ impl Source {
         Sources {
             file: Some((self.title.clone(), self.text.clone())),
             environment: variables
-                .filter(|it| !it.0.starts_with("STRANDLINE_"))
+                .filter(|variable| !variable.0.starts_with("STRANDLINE_"))
                 .collect(),
             flags: Vec::new(),
             read_file: Some(|path| read_properties(path.as_ref())),

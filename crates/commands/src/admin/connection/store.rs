@@ -31,7 +31,7 @@ pub(crate) fn load(name: &str) -> Result<Source, AdminError> {
 
 /// Returns the name of the profile that applies without `--profile`.
 pub(crate) fn current() -> Result<Option<String>, AdminError> {
-    match std::env::var_os(PROFILE_VARIABLE).filter(|it| !it.is_empty()) {
+    match std::env::var_os(PROFILE_VARIABLE).filter(|name| !name.is_empty()) {
         Some(name) => Ok(Some(name.to_string_lossy().into_owned())),
         None => chosen(),
     }
@@ -39,14 +39,14 @@ pub(crate) fn current() -> Result<Option<String>, AdminError> {
 
 pub(super) fn chosen() -> Result<Option<String>, AdminError> {
     // A service's user may have no home, or that of another user.
-    let Some(folder) = folder().ok().filter(|it| it.is_dir()) else {
+    let Some(folder) = folder().ok().filter(|folder| folder.is_dir()) else {
         return Ok(None);
     };
     let path = folder.join(CHOSEN);
     let text = optional(&path, read_properties(&path))?;
     Ok(text
-        .map(|it| it.trim().to_owned())
-        .filter(|it| !it.is_empty()))
+        .map(|text| text.trim().to_owned())
+        .filter(|name| !name.is_empty()))
 }
 
 pub(super) fn choose(name: Option<&str>) -> Result<(), AdminError> {
@@ -59,7 +59,7 @@ pub(super) fn names() -> Result<Vec<String>, AdminError> {
     let files = optional(&folder, files)?.unwrap_or_default();
     Ok(files
         .iter()
-        .filter_map(|it| Some(it.file_name().to_str()?.strip_suffix(SUFFIX)?.to_owned()))
+        .filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(SUFFIX)?.to_owned()))
         .collect())
 }
 
@@ -73,7 +73,7 @@ pub(super) fn delete(name: &str) -> Result<(), AdminError> {
 }
 
 pub(super) fn path(name: &str) -> Result<PathBuf, AdminError> {
-    let is_legal = |it: char| it.is_alphanumeric() || "._-".contains(it);
+    let is_legal = |character: char| character.is_alphanumeric() || "._-".contains(character);
     match name.starts_with(char::is_alphanumeric) && name.chars().all(is_legal) {
         true => Ok(folder()?.join(format!("{name}{SUFFIX}"))),
         false => Err(AdminError::usage(format!(
@@ -85,11 +85,11 @@ pub(super) fn path(name: &str) -> Result<PathBuf, AdminError> {
 fn folder() -> Result<PathBuf, AdminError> {
     let variable = |name| {
         std::env::var_os(name)
-            .filter(|it| !it.is_empty())
+            .filter(|value| !value.is_empty())
             .map(PathBuf::from)
     };
     let base = variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")?.join(".config")));
-    base.map(|it| it.join("strandline/profiles"))
+    base.map(|base| base.join("strandline/profiles"))
         .ok_or_else(|| AdminError::usage("profiles need HOME or XDG_CONFIG_HOME".to_owned()))
 }
 

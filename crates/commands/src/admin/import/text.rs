@@ -29,7 +29,8 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
         .partitions
         .chunk_by(|a, b| (&a.topic, &a.reason) == (&b.topic, &b.reason));
     let troubles = same.map(|all| {
-        let indexes = Vec::from_iter(all.iter().map(|it| it.partition.to_string())).join(",");
+        let indexes =
+            Vec::from_iter(all.iter().map(|trouble| trouble.partition.to_string())).join(",");
         format!(
             "{}: {}-{indexes}: {}",
             name(all[0].state),
@@ -37,10 +38,13 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
             all[0].reason
         )
     });
-    let aborted = report.aborted.iter().map(|it| {
+    let aborted = report.aborted.iter().map(|transaction| {
         format!(
             "{}-{} from offset {}, producer {}",
-            it.topic, it.partition, it.first_offset, it.producer_id
+            transaction.topic,
+            transaction.partition,
+            transaction.first_offset,
+            transaction.producer_id
         )
     });
     let hints = [
@@ -70,27 +74,39 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
         list("", &Vec::from_iter(troubles)),
         list("problem: ", &report.problems),
         list("aborted: ", &Vec::from_iter(aborted)),
-        Vec::from_iter(hints.iter().filter(|it| it.0).map(|it| it.1)).join("\n"),
+        Vec::from_iter(hints.iter().filter(|hint| hint.0).map(|hint| hint.1)).join("\n"),
     ];
-    Vec::from_iter(paragraphs.into_iter().filter(|it| !it.is_empty())).join("\n\n")
+    Vec::from_iter(
+        paragraphs
+            .into_iter()
+            .filter(|paragraph| !paragraph.is_empty()),
+    )
+    .join("\n\n")
 }
 
 pub(super) fn progress(report: &Report) -> String {
-    let trouble = report
-        .partitions
-        .first()
-        .map(|it| format!("{}-{}: {}", it.topic, it.partition, it.reason));
+    let trouble = report.partitions.first().map(|trouble| {
+        format!(
+            "{}-{}: {}",
+            trouble.topic, trouble.partition, trouble.reason
+        )
+    });
     let reason = trouble
         .as_ref()
         .or(report.problems.first())
-        .map(|it| format!("; waiting: {it}"));
+        .map(|reason| format!("; waiting: {reason}"));
     printable::text((remainder(report) + &reason.unwrap_or_default()).as_bytes())
 }
 
 fn title(report: &Report) -> String {
     match &report.source {
         None => "no import is running".to_owned(),
-        Some(source) if report.topics.iter().all(|it| it.state == State::Cancelled) => {
+        Some(source)
+            if report
+                .topics
+                .iter()
+                .all(|topic| topic.state == State::Cancelled) =>
+        {
             format!("import from {source}")
         }
         Some(source) => format!(
@@ -105,8 +121,8 @@ fn title(report: &Report) -> String {
 fn remainder(report: &Report) -> String {
     let mut text = report
         .remaining
-        .map_or("an unknown number of offsets".to_owned(), |it| {
-            count(it.unsigned_abs(), "offset")
+        .map_or("an unknown number of offsets".to_owned(), |remaining| {
+            count(remaining.unsigned_abs(), "offset")
         })
         + " left";
     if let Some(bytes) = report.bytes {
@@ -129,8 +145,8 @@ fn remainder(report: &Report) -> String {
     text
 }
 
-fn row(it: &TopicReport) -> Vec<String> {
-    let policy = it
+fn row(topic: &TopicReport) -> Vec<String> {
+    let policy = topic
         .settings
         .get("cleanup.policy")
         .cloned()
@@ -138,25 +154,27 @@ fn row(it: &TopicReport) -> Vec<String> {
     let limits = ["retention.ms", "retention.bytes"]
         .into_iter()
         .filter_map(|name| {
-            let value = it
+            let value = topic
                 .settings
                 .get(name)
-                .filter(|it| *it != "-1" && policy.contains("delete"))?;
+                .filter(|value| *value != "-1" && policy.contains("delete"))?;
             Some(setting::with_unit(name, value).unwrap_or_else(|| format!("{name}={value}")))
         });
     let retention = Some(Vec::from_iter(limits).join(","))
-        .filter(|it| !it.is_empty())
+        .filter(|text| !text.is_empty())
         .unwrap_or("forever".to_owned());
-    let remaining = it.remaining.map_or("-".to_owned(), |it| it.to_string());
+    let remaining = topic
+        .remaining
+        .map_or("-".to_owned(), |remaining| remaining.to_string());
     [
-        &it.topic,
-        &name(it.state),
-        &it.partitions.to_string(),
+        &topic.topic,
+        &name(topic.state),
+        &topic.partitions.to_string(),
         &remaining,
         &policy,
         &retention,
     ]
-    .map(|it| printable::text(it.as_bytes()))
+    .map(|cell| printable::text(cell.as_bytes()))
     .to_vec()
 }
 
@@ -168,7 +186,7 @@ fn list(prefix: &str, all: &[String]) -> String {
     let mut lines = Vec::from_iter(
         all.iter()
             .take(MAX_LINES)
-            .map(|it| format!("{prefix}{}", printable::text(it.as_bytes()))),
+            .map(|line| format!("{prefix}{}", printable::text(line.as_bytes()))),
     );
     lines.extend(
         (all.len() > MAX_LINES)

@@ -80,30 +80,32 @@ pub(super) async fn run(
         .iter()
         .flat_map(|(name, count)| (0..*count).map(move |index| (name, index)));
     let checks = places.map(async |(topic, partition)| {
-        let mut it = Verified {
+        let mut verified = Verified {
             topic: topic.clone(),
             partition,
             ..Verified::default()
         };
         if own.get(topic).is_none_or(|count| partition >= *count) {
-            it.problems.push("it does not exist here".to_owned());
-        } else if let Err(error) = Box::pin(compare([&source, ours], &mut it)).await {
-            it.problems.push(format!("cannot compare it: {error}"));
+            verified.problems.push("it does not exist here".to_owned());
+        } else if let Err(error) = Box::pin(compare([&source, ours], &mut verified)).await {
+            verified
+                .problems
+                .push(format!("cannot compare it: {error}"));
         }
-        it
+        verified
     });
     let mut checks = stream::iter(checks).buffered(PARALLEL);
     let mut all = Vec::new();
     let total = theirs.values().sum::<i32>();
     let mut shown = ours.clock().instant();
-    while let Some(it) = checks.next().await {
-        all.push(it);
+    while let Some(verified) = checks.next().await {
+        all.push(verified);
         if ours.clock().since(shown) > LINE_INTERVAL {
             show(&format!("compared {} of {total} partitions", all.len()));
             shown = ours.clock().instant();
         }
     }
-    let has_problems = all.iter().any(|it| !it.problems.is_empty());
+    let has_problems = all.iter().any(|verified| !verified.problems.is_empty());
     output(
         connect,
         &BTreeMap::from([("partitions", &all)]),
@@ -114,18 +116,23 @@ pub(super) async fn run(
 
 fn text(all: &[Verified]) -> String {
     let mut lines = Vec::new();
-    for it in all {
-        let each = it
+    for verified in all {
+        let each = verified
             .notes
             .iter()
-            .map(|it| ("note", it))
-            .chain(it.problems.iter().map(|it| ("problem", it)));
+            .map(|note| ("note", note))
+            .chain(verified.problems.iter().map(|problem| ("problem", problem)));
         lines.extend(each.map(|(kind, why)| {
-            printable::text(format!("{kind}: {}-{}: {why}", it.topic, it.partition).as_bytes())
+            printable::text(
+                format!("{kind}: {}-{}: {why}", verified.topic, verified.partition).as_bytes(),
+            )
         }));
     }
-    let equal = all.iter().map(|it| it.found.equal).sum();
-    let bad = all.iter().filter(|it| !it.problems.is_empty()).count();
+    let equal = all.iter().map(|verified| verified.found.equal).sum();
+    let bad = all
+        .iter()
+        .filter(|verified| !verified.problems.is_empty())
+        .count();
     lines.push(format!(
         "{} in {} are equal; problems in {}",
         count(equal, "record"),
@@ -141,20 +148,24 @@ async fn topics(router: &Router, options: &VerifyOptions) -> Result<BTreeMap<Str
     let each = metadata
         .topics
         .into_iter()
-        .filter_map(|it| Some((it.name?.to_string(), it.partitions.len() as i32)));
+        .filter_map(|topic| Some((topic.name?.to_string(), topic.partitions.len() as i32)));
     let is_excluded = |name: &str| {
-        name.starts_with("__") || options.exclude.as_ref().is_some_and(|it| it.is_match(name))
+        name.starts_with("__")
+            || options
+                .exclude
+                .as_ref()
+                .is_some_and(|pattern| pattern.is_match(name))
     };
     Ok(each
-        .filter(|it| options.topics.is_match(&it.0) && !is_excluded(&it.0))
+        .filter(|topic| options.topics.is_match(&topic.0) && !is_excluded(&topic.0))
         .collect())
 }
 
-async fn offset(router: &Router, it: &Verified, timestamp: i64) -> Result<Offset, Error> {
-    let partitions = [it.partition];
+async fn offset(router: &Router, verified: &Verified, timestamp: i64) -> Result<Offset, Error> {
+    let partitions = [verified.partition];
     let lookup = Lookup {
         is_committed: true,
-        ..Lookup::new(router, &it.topic, &partitions)
+        ..Lookup::new(router, &verified.topic, &partitions)
     };
     Ok(lookup.list(timestamp).await?.into_values().sum())
 }
@@ -163,56 +174,63 @@ async fn is_compacted(router: &Router, topic: &str) -> Result<bool, Error> {
     let all = router
         .retry(async || Resource::Topic(topic).describe(router, false).await)
         .await?;
-    Ok(all.iter().any(|it| {
-        &*it.name == "cleanup.policy" && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+    Ok(all.iter().any(|setting| {
+        &*setting.name == "cleanup.policy"
+            && setting
+                .value
+                .as_ref()
+                .is_some_and(|policy| policy.contains("compact"))
     }))
 }
 
 /// `routers` has the source's and the copy's.
-async fn compare(routers @ [source, ours]: [&Router; 2], it: &mut Verified) -> Result<(), Error> {
-    let source_end = offset(source, it, LATEST).await?;
+async fn compare(
+    routers @ [source, ours]: [&Router; 2],
+    verified: &mut Verified,
+) -> Result<(), Error> {
+    let source_end = offset(source, verified, LATEST).await?;
     let until = ours.clock().after(CATCH_UP);
-    let mut ends = [source_end, offset(ours, it, LATEST).await?];
+    let mut ends = [source_end, offset(ours, verified, LATEST).await?];
     while ends[1] < source_end && ours.clock().instant() < until {
         ours.clock().sleep(POLL_INTERVAL).await;
-        ends[1] = offset(ours, it, LATEST).await?;
+        ends[1] = offset(ours, verified, LATEST).await?;
     }
     if ends[1] < source_end {
-        it.problems.push(format!(
+        verified.problems.push(format!(
             "the copy ends at offset {}, and the source at {source_end}",
             ends[1]
         ));
     }
     let starts = [
-        offset(source, it, EARLIEST).await?,
-        offset(ours, it, EARLIEST).await?,
+        offset(source, verified, EARLIEST).await?,
+        offset(ours, verified, EARLIEST).await?,
     ];
     if starts[1] > starts[0] {
-        it.notes.push(format!(
+        verified.notes.push(format!(
             "the copy starts at offset {}, and the source at {}",
             starts[1], starts[0]
         ));
     }
     let is_compacted =
-        is_compacted(source, &it.topic).await? || is_compacted(ours, &it.topic).await?;
+        is_compacted(source, &verified.topic).await? || is_compacted(ours, &verified.topic).await?;
     let mut comparison =
         Comparison::new(starts[0].max(starts[1])..ends[0].min(ends[1]), is_compacted);
-    read(routers, ends, it, &mut comparison).await?;
+    read(routers, ends, verified, &mut comparison).await?;
     // Compaction may have removed records in favour of later ones.
     for side in [Side::Source, Side::Copy] {
-        ends[side as usize] = offset(routers[side as usize], it, LATEST).await?;
+        ends[side as usize] = offset(routers[side as usize], verified, LATEST).await?;
         comparison.extend(side, ends[side as usize]);
     }
-    read(routers, ends, it, &mut comparison).await?;
-    it.found = comparison.differences();
-    it.problems.extend(it.found.lines());
+    read(routers, ends, verified, &mut comparison).await?;
+    verified.found = comparison.differences();
+    verified.problems.extend(verified.found.lines());
     Ok(())
 }
 
 async fn read(
     routers: [&Router; 2],
     ends: [Offset; 2],
-    it: &mut Verified,
+    verified: &mut Verified,
     comparison: &mut Comparison,
 ) -> Result<(), Error> {
     let mut waits = [FIRST_WAIT_MS; 2];
@@ -222,14 +240,18 @@ async fn read(
         let at = side as usize;
         let data = async {
             let broker = client
-                .leaders(&it.topic)
+                .leaders(&verified.topic)
                 .await?
-                .get(it.partition as usize)
+                .get(verified.partition as usize)
                 .copied()
                 .unwrap_or(-1);
             let alone = PartitionReader {
                 client,
-                place: (&it.topic, it.partition, Route { broker, epoch: -1 }),
+                place: (
+                    &verified.topic,
+                    verified.partition,
+                    Route { broker, epoch: -1 },
+                ),
                 is_committed: true,
             };
             alone
@@ -248,10 +270,10 @@ async fn read(
                 comparison.accept(side, data).map_err(unreadable)?;
             }
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let start = Some(offset(client, it, EARLIEST).await?)
-                    .filter(|it| *it > offsets.start)
+                let start = Some(offset(client, verified, EARLIEST).await?)
+                    .filter(|earliest| *earliest > offsets.start)
                     .ok_or(error)?;
-                it.notes.push(format!(
+                verified.notes.push(format!(
                     "offsets {} to {} were deleted during the comparison",
                     offsets.start,
                     start - 1

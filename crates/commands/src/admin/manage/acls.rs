@@ -149,8 +149,8 @@ async fn find(
 ) -> Result<Vec<Acl>, AdminError> {
     let resource = selection.resource();
     let request = DescribeAclsRequest::default()
-        .with_resource_type_filter(resource.map_or(ANY, |it| it.kind.id()))
-        .with_resource_name_filter(resource.map(|it| string(it.name)))
+        .with_resource_type_filter(resource.map_or(ANY, |resource| resource.kind.id()))
+        .with_resource_name_filter(resource.map(|resource| string(resource.name)))
         .with_pattern_type_filter(resource.map_or(ANY, |_| selection.pattern_or(pattern)))
         .with_principal_filter(selection.principal.as_deref().map(string))
         .with_host_filter(selection.host.as_deref().map(string))
@@ -165,17 +165,20 @@ async fn find(
 }
 
 async fn add(router: &Router, change: &Change) -> Result<Vec<Acl>, AdminError> {
-    let it = &change.selection;
-    let (Some(principal), Some(resource), [_, ..]) = (&it.principal, it.resource(), &*it.operation)
-    else {
+    let selection = &change.selection;
+    let (Some(principal), Some(resource), [_, ..]) = (
+        &selection.principal,
+        selection.resource(),
+        &*selection.operation,
+    ) else {
         return Err(AdminError::usage(
             "an ACL needs --principal, --operation and a resource such as --topic".to_owned(),
         ));
     };
-    let all = Vec::from_iter(it.operation.iter().map(|&operation| Acl {
+    let all = Vec::from_iter(selection.operation.iter().map(|&operation| Acl {
         pattern: ResourcePattern {
             kind: resource.kind,
-            pattern_type: if it.prefixed {
+            pattern_type: if selection.prefixed {
                 PatternType::Prefixed
             } else {
                 PatternType::Literal
@@ -184,9 +187,9 @@ async fn add(router: &Router, change: &Change) -> Result<Vec<Acl>, AdminError> {
         },
         entry: AclEntry {
             principal: principal.clone(),
-            host: it.host.as_deref().unwrap_or("*").to_owned(),
+            host: selection.host.as_deref().unwrap_or("*").to_owned(),
             operation,
-            permission: if it.deny {
+            permission: if selection.deny {
                 Permission::Deny
             } else {
                 Permission::Allow

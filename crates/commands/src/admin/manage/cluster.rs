@@ -37,27 +37,40 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             wait_for(router, brokers).await?;
         }
         let mut metadata = router.retry(async || router.metadata(None).await).await?;
-        metadata.brokers.sort_unstable_by_key(|it| it.node_id.0);
-        let all = || metadata.topics.iter().flat_map(|it| &it.partitions);
+        metadata
+            .brokers
+            .sort_unstable_by_key(|broker| broker.node_id.0);
+        let all = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
         let brokers = Vec::from_iter(metadata.brokers.iter().map(|broker| {
             json!({
                 "broker": broker.node_id.0, "host": &*broker.host, "port": broker.port,
                 "rack": broker.rack.as_deref(),
-                "leaders": all().filter(|it| it.leader_id == broker.node_id).count(),
-                "replicas": all().filter(|it| it.replica_nodes.contains(&broker.node_id)).count(),
+                "leaders": all().filter(|partition| partition.leader_id == broker.node_id).count(),
+                "replicas": all().filter(|partition| partition.replica_nodes.contains(&broker.node_id)).count(),
             })
         }));
-        let offline = all().filter(|it| it.leader_id.0 < 0).count();
+        let offline = all().filter(|partition| partition.leader_id.0 < 0).count();
         let short = all()
-            .filter(|it| it.isr_nodes.len() < it.replica_nodes.len())
+            .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
             .count();
         let id = metadata.cluster_id.as_deref();
         let voters = voters(router).await;
-        let topics = metadata.topics.iter().filter(|it| !it.is_internal).count();
+        let topics = metadata
+            .topics
+            .iter()
+            .filter(|topic| !topic.is_internal)
+            .count();
         let mut down = std::collections::BTreeSet::from_iter(
-            all().flat_map(|it| &it.replica_nodes).map(|it| it.0),
+            all()
+                .flat_map(|partition| &partition.replica_nodes)
+                .map(|replica| replica.0),
         );
-        down.retain(|id| metadata.brokers.iter().all(|it| it.node_id.0 != *id));
+        down.retain(|id| {
+            metadata
+                .brokers
+                .iter()
+                .all(|broker| broker.node_id.0 != *id)
+        });
         let title = format!(
             "cluster {}: {}, {}, {offline} offline, {short} under-replicated",
             id.unwrap_or("without an id"),
@@ -74,8 +87,8 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             "brokers",
             &["broker", "host", "port", "rack", "leaders", "replicas"],
         );
-        let listing = down.iter().fold(listing, |it, id| {
-            it.line(&format!("broker {id} has replicas, and is down"))
+        let listing = down.iter().fold(listing, |listing, id| {
+            listing.line(&format!("broker {id} has replicas, and is down"))
         });
         let listing = match voters {
             Ok(_) => listing.table("voters", &["voter", "role", "lag"]),
@@ -93,8 +106,8 @@ async fn wait_for(router: &Router, brokers: usize) -> Result<(), Error> {
     let mut noted = String::new();
     loop {
         let state = match router.metadata(Some(&[])).await {
-            Ok(it) if it.brokers.len() >= brokers => return Ok(()),
-            Ok(it) => format!("found {}", it.brokers.len()),
+            Ok(metadata) if metadata.brokers.len() >= brokers => return Ok(()),
+            Ok(metadata) => format!("found {}", metadata.brokers.len()),
             Err(Error::Unreachable(why)) => why,
             Err(error) if error.is_retriable() => error.to_string(),
             Err(error) => return Err(error),
@@ -115,6 +128,6 @@ async fn voters(router: &Router) -> Result<Vec<Value>, Error> {
     Ok(log
         .current_voters
         .iter()
-        .map(|it| nodes::voter_row(&log, it))
+        .map(|voter| nodes::voter_row(&log, voter))
         .collect())
 }

@@ -100,56 +100,60 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
         | Action::Set { target, .. }
         | Action::Unset { target, .. }) = &options.action;
         let resource = find(router, target).await?;
-        let listing = match &options.action {
-            Action::Get { names, all, .. } => get(router, resource, names, *all).await,
-            Action::Set {
-                settings,
-                from_file,
-                dry_run,
-                ..
-            } => {
-                let settings = &mut settings.clone();
-                for (name, path) in from_file {
-                    settings.push((name.clone(), read_value(path.as_ref())?));
-                }
-                note_units(settings);
-                let changes = Vec::from_iter(settings.iter().cloned().map(|it| (it.0, Some(it.1))));
-                let retention = settings
-                    .iter()
-                    .find(|it| it.0 == "retention.ms")
-                    .and_then(|it| it.1.parse().ok());
-                if *dry_run
-                    && let Some(topic) = &target.topic
-                    && let Some(ms @ 0..) = retention
-                {
-                    // The user may lack DESCRIBE, which the change does not need.
-                    print_error(
-                        &expiring(router, topic, ms)
-                            .await
-                            .unwrap_or_else(|why| format!("cannot count the older records: {why}")),
+        let listing =
+            match &options.action {
+                Action::Get { names, all, .. } => get(router, resource, names, *all).await,
+                Action::Set {
+                    settings,
+                    from_file,
+                    dry_run,
+                    ..
+                } => {
+                    let settings = &mut settings.clone();
+                    for (name, path) in from_file {
+                        settings.push((name.clone(), read_value(path.as_ref())?));
+                    }
+                    note_units(settings);
+                    let changes = Vec::from_iter(
+                        settings
+                            .iter()
+                            .cloned()
+                            .map(|setting| (setting.0, Some(setting.1))),
                     );
+                    let retention = settings
+                        .iter()
+                        .find(|setting| setting.0 == "retention.ms")
+                        .and_then(|setting| setting.1.parse().ok());
+                    if *dry_run
+                        && let Some(topic) = &target.topic
+                        && let Some(ms @ 0..) = retention
+                    {
+                        // The user may lack DESCRIBE, which the change does not need.
+                        print_error(&expiring(router, topic, ms).await.unwrap_or_else(|why| {
+                            format!("cannot count the older records: {why}")
+                        }));
+                    }
+                    if *dry_run
+                        && target.topic.is_some()
+                        && starts_compaction(router, resource, settings).await
+                    {
+                        print_error(COMPACTION_WARNING);
+                    }
+                    let changed = alter(router, resource, changes, *dry_run).await;
+                    if changed.is_ok()
+                        && let Some(topic) = &target.topic
+                        && !dry_run
+                    {
+                        advice::print_table_cost(router, topic, settings).await;
+                    }
+                    changed.inspect(|_| advice::print_for(settings))
                 }
-                if *dry_run
-                    && target.topic.is_some()
-                    && starts_compaction(router, resource, settings).await
-                {
-                    print_error(COMPACTION_WARNING);
+                Action::Unset { names, dry_run, .. } => {
+                    check_names(router, resource, names).await?;
+                    let changes = names.iter().map(|name| (name.clone(), None)).collect();
+                    alter(router, resource, changes, *dry_run).await
                 }
-                let changed = alter(router, resource, changes, *dry_run).await;
-                if changed.is_ok()
-                    && let Some(topic) = &target.topic
-                    && !dry_run
-                {
-                    advice::print_table_cost(router, topic, settings).await;
-                }
-                changed.inspect(|_| advice::print_for(settings))
-            }
-            Action::Unset { names, dry_run, .. } => {
-                check_names(router, resource, names).await?;
-                let changes = names.iter().map(|it| (it.clone(), None)).collect();
-                alter(router, resource, changes, *dry_run).await
-            }
-        };
+            };
         listing?.output(&options.connect)
     })
 }
@@ -160,16 +164,19 @@ async fn starts_compaction(
     settings: &[(String, String)],
 ) -> bool {
     let compacts = |name: &str, value: &str| {
-        name == "cleanup.policy" && value.split(',').any(|it| it.trim() == "compact")
+        name == "cleanup.policy" && value.split(',').any(|policy| policy.trim() == "compact")
     };
-    if !settings.iter().any(|it| compacts(&it.0, &it.1)) {
+    if !settings
+        .iter()
+        .any(|setting| compacts(&setting.0, &setting.1))
+    {
         return false;
     }
     // The user may lack DESCRIBE_CONFIGS, which the change does not need.
     let current = topic.describe(router, false).await.unwrap_or_default();
     !current
         .iter()
-        .any(|it| compacts(&it.name, it.value.as_deref().unwrap_or_default()))
+        .any(|setting| compacts(&setting.name, setting.value.as_deref().unwrap_or_default()))
 }
 
 async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<String, AdminError> {
@@ -214,8 +221,8 @@ pub(crate) async fn describe(
     resource: Resource<'_>,
 ) -> Result<Vec<Value>, AdminError> {
     let step = async || resource.describe(router, false).await;
-    let rows = router.retry(step).await?.into_iter().map(|it| {
-        let source = match it.config_source {
+    let rows = router.retry(step).await?.into_iter().map(|config| {
+        let source = match config.config_source {
             1 => "topic",
             2 => "broker",
             3 => "cluster",
@@ -224,10 +231,10 @@ pub(crate) async fn describe(
             8 => "group",
             _ => "other",
         };
-        let value = it.value.as_deref();
+        let value = config.value.as_deref();
         json!({
-            "name": &*it.name, "value": value, "source": source, "sensitive": it.is_sensitive,
-            "with_unit": value.and_then(|value| setting::with_unit(&it.name, value)),
+            "name": &*config.name, "value": value, "source": source, "sensitive": config.is_sensitive,
+            "with_unit": value.and_then(|value| setting::with_unit(&config.name, value)),
         })
     });
     Ok(sorted(rows.collect(), &["name"]))
@@ -242,7 +249,7 @@ async fn check_names(
     let rows = describe(router, resource).await?;
     for name in names
         .iter()
-        .filter(|&name| rows.iter().all(|it| it["name"] != *name))
+        .filter(|&name| rows.iter().all(|row| row["name"] != *name))
     {
         let why = format!("{} has no setting {name}", resource.title());
         if matches!(resource, Resource::Topic(_) | Resource::Group(_)) {
@@ -262,16 +269,16 @@ async fn get(
     let mut rows = describe(router, resource).await?;
     if let Some(name) = names
         .iter()
-        .find(|&name| rows.iter().all(|it| it["name"] != *name))
+        .find(|&name| rows.iter().all(|row| row["name"] != *name))
     {
         return Err(AdminError::Refused(format!(
             "{} has no setting {name}",
             resource.title()
         )));
     }
-    rows.retain(|it| match names {
-        [] => has_defaults || it["source"] != "default",
-        _ => names.iter().any(|name| it["name"] == *name),
+    rows.retain(|row| match names {
+        [] => has_defaults || row["source"] != "default",
+        _ => names.iter().any(|name| row["name"] == *name),
     });
     Ok(Listing::of_rows(rows, COLUMNS))
 }
@@ -283,7 +290,7 @@ async fn alter(
     is_dry_run: bool,
 ) -> Result<Listing, AdminError> {
     // The values may be secret, so the output omits them.
-    let names = Vec::from_iter(changes.iter().map(|it| it.0.as_str()));
+    let names = Vec::from_iter(changes.iter().map(|change| change.0.as_str()));
     let step = async || resource.alter(router, &changes, is_dry_run).await;
     router.retry(step).await?;
     let done = format!("changed {} of {}", names.join(", "), resource.title());

@@ -54,13 +54,13 @@ pub(super) async fn print(
         })
     };
     let lookup = Lookup::new(router, topic, &partitions);
-    let mut all = ask_leaders(&lookup, |it| request(it, false)).await?;
-    if all.iter().any(|it| it.lacks_compacted) {
-        all = ask_leaders(&lookup, |it| request(it, true)).await?;
+    let mut all = ask_leaders(&lookup, |indexes| request(indexes, false)).await?;
+    if all.iter().any(|query| query.lacks_compacted) {
+        all = ask_leaders(&lookup, |indexes| request(indexes, true)).await?;
     }
     let Some((_, sql)) = all
         .iter()
-        .filter_map(|it| Some((it.newest_ms, it.sql.as_ref()?)))
+        .filter_map(|query| Some((query.newest_ms, query.sql.as_ref()?)))
         .max()
     else {
         return Err(AdminError::Refused(format!(
@@ -68,8 +68,8 @@ pub(super) async fn print(
         )));
     };
     let sum = |part: fn(&StateQuery) -> u64| all.iter().map(part).fold(0, u64::saturating_add);
-    let lost_rows = sum(|it| it.lost_rows);
-    let history = sum(|it| it.history_offsets);
+    let lost_rows = sum(|query| query.lost_rows);
+    let history = sum(|query| query.history_offsets);
     if lost_rows > 0 {
         print_error(&format!(
             "the table has lost {}, so the result may be wrong: see `strandline topics repair-table {topic}`",
@@ -82,12 +82,12 @@ pub(super) async fn print(
             count(history, "more offset")
         ));
     }
-    let has_expired = all.iter().any(|it| it.has_expired);
+    let has_expired = all.iter().any(|query| query.has_expired);
     if has_expired {
         print_error(
             "the topic's first records have left the table, so the result lacks each key without a later record",
         );
-    } else if all.iter().any(|it| it.may_expire) {
+    } else if all.iter().any(|query| query.may_expire) {
         print_error(
             "an unchanged key will leave the result when its record expires: set cleanup.policy=compact, or strandline.table.retention.ms=-1",
         );

@@ -99,7 +99,7 @@ pub(super) async fn export(
 ) -> Result<Output, AdminError> {
     let mut entries = Vec::new();
     for (topic, partitions) in Group::read(router, name).await?.progress {
-        for (partition, it) in partitions {
+        for (partition, progress) in partitions {
             let unknown = || {
                 AdminError::Refused(format!(
                     "the offset in {topic}-{partition} is unavailable, so the file would be incomplete"
@@ -108,7 +108,7 @@ pub(super) async fn export(
             entries.push(Entry {
                 topic: topic.clone(),
                 partition,
-                offset: it.offset.ok_or_else(unknown)?,
+                offset: progress.offset.ok_or_else(unknown)?,
             });
         }
     }
@@ -128,8 +128,8 @@ pub(super) async fn import(router: &Router, options: &Import) -> Result<Listing,
     for same in lines.chunk_by_mut(|a, b| a.1.topic == b.1.topic) {
         let topic = same[0].1.topic.clone();
         let mut indexes = Vec::new();
-        for (line, it) in same.iter() {
-            let found = offsets::partitions(router, &topic, &[it.partition]).await;
+        for (line, entry) in same.iter() {
+            let found = offsets::partitions(router, &topic, &[entry.partition]).await;
             indexes.extend(
                 found.map_err(|why| AdminError::Refused(format!("{file}: {line}: {why}")))?,
             );
@@ -171,7 +171,7 @@ pub(super) async fn import(router: &Router, options: &Import) -> Result<Listing,
         .store(
             router,
             &group,
-            &Vec::from_iter(lines.into_iter().map(|it| it.1)),
+            &Vec::from_iter(lines.into_iter().map(|line| line.1)),
         )
         .await
 }
@@ -214,7 +214,7 @@ impl Target {
         {
             let old = group
                 .progress_in(topic, *partition)
-                .and_then(|it| it.offset);
+                .and_then(|progress| progress.offset);
             rows.push(json!({
                 "topic": topic, "partition": partition, "old_offset": old, "new_offset": offset,
                 "change": old.map(|old| offset.saturating_sub(old)),
@@ -268,7 +268,9 @@ async fn has_share_settings(router: &Router, name: &str) -> bool {
     let settings = configs::describe(router, Resource::Group(name))
         .await
         .unwrap_or_default();
-    let own = settings.iter().filter(|it| it["source"] == "group");
-    own.filter_map(|it| it["name"].as_str())
-        .any(|it| it.starts_with("share.") || it.starts_with("errors.deadletterqueue."))
+    let own = settings
+        .iter()
+        .filter(|setting| setting["source"] == "group");
+    own.filter_map(|setting| setting["name"].as_str())
+        .any(|name| name.starts_with("share.") || name.starts_with("errors.deadletterqueue."))
 }

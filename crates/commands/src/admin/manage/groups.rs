@@ -94,10 +94,10 @@ async fn list(router: &Router) -> Result<Listing, Error> {
     for broker in router.metadata(Some(&[])).await?.brokers {
         let response = router.send(To::Broker(broker.node_id.0), &request).await?;
         check("the groups", response.error_code, None)?;
-        rows.extend(response.groups.iter().map(|it| {
+        rows.extend(response.groups.iter().map(|group| {
             json!({
-                "group": it.group_id.as_str(), "state": &*it.group_state,
-                "type": &*it.group_type, "coordinator": broker.node_id.0,
+                "group": group.group_id.as_str(), "state": &*group.group_state,
+                "type": &*group.group_type, "coordinator": broker.node_id.0,
             })
         }));
     }
@@ -127,9 +127,9 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         for (index, readers) in partitions {
             let progress = group.progress_in(&topic, index);
             let end = ends.get(&index).copied();
-            let offset = progress.and_then(|it| it.offset);
+            let offset = progress.and_then(|progress| progress.offset);
             let lag = match is_share {
-                true => progress.and_then(|it| it.share_lag),
+                true => progress.and_then(|progress| progress.share_lag),
                 false => end.zip(offset).map(|(end, offset)| (end - offset).max(0)),
             };
             let counted = if progress.is_some() {
@@ -137,11 +137,11 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
             } else {
                 end.and(Some(0))
             };
-            total = total.zip(counted).map(|(sum, it)| sum.saturating_add(it));
+            total = total.zip(counted).map(|(sum, lag)| sum.saturating_add(lag));
             rows.push(json!({
                 "topic": topic, "partition": index, "offset": offset, "end": end, "lag": lag,
                 "deleted_unread": offset.zip(starts.get(&index)).map(|(offset, start)| (start - offset).max(0)),
-                "member": readers.first().filter(|_| !is_share).map(|it| &it.member), "members": readers.len(),
+                "member": readers.first().filter(|_| !is_share).map(|reader| &reader.member), "members": readers.len(),
             }));
         }
     }
@@ -150,7 +150,7 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         title(name, is_share),
         group.state,
         count(group.members.len() as u64, "member"),
-        total.map_or("unknown".to_owned(), |it| it.to_string())
+        total.map_or("unknown".to_owned(), |lag| lag.to_string())
     );
     let listing = Listing::new(json!({
         "group": name, "type": group.kind, "state": group.state, "lag": total,
@@ -177,12 +177,12 @@ async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing
     let listing = describe(router, name, &group).await?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![string(name).into()]);
     let step = async || {
-        let it = only(router.send(To::Coordinator(name), &request).await?.results)?;
+        let result = only(router.send(To::Coordinator(name), &request).await?.results)?;
         // The group existed, so an attempt without a response has deleted it.
-        if it.error_code == ErrorCode::GroupIdNotFound.code() {
+        if result.error_code == ErrorCode::GroupIdNotFound.code() {
             return Ok(());
         }
-        check(&format!("group {name}"), it.error_code, None)
+        check(&format!("group {name}"), result.error_code, None)
     };
     if !is_dry_run {
         router.retry(step).await?;

@@ -40,8 +40,9 @@ impl Listing {
 
     /// Shows the objects in a field of the JSON, if there are any.
     pub(crate) fn table(mut self, field: &str, columns: &[&str]) -> Self {
-        let rows = self.json[field].as_array().filter(|it| !it.is_empty());
-        self.paragraphs.extend(rows.map(|it| table(it, columns)));
+        let rows = self.json[field].as_array().filter(|rows| !rows.is_empty());
+        self.paragraphs
+            .extend(rows.map(|rows| table(rows, columns)));
         self
     }
 
@@ -66,17 +67,17 @@ impl Listing {
 
 /// Sorts objects by the text of these fields.
 pub(crate) fn sorted(mut rows: Vec<Value>, fields: &[&str]) -> Vec<Value> {
-    rows.sort_by_cached_key(|row| Vec::from_iter(fields.iter().map(|it| cell(&row[it]))));
+    rows.sort_by_cached_key(|row| Vec::from_iter(fields.iter().map(|field| cell(&row[field]))));
     rows
 }
 
 fn table(rows: &[Value], columns: &[&str]) -> String {
     let mut lines = vec![Vec::from_iter(
-        columns.iter().map(|it| it.replace('_', " ")),
+        columns.iter().map(|column| column.replace('_', " ")),
     )];
     lines.extend(
         rows.iter()
-            .map(|row| columns.iter().map(|it| cell(&row[it])).collect()),
+            .map(|row| columns.iter().map(|column| cell(&row[column])).collect()),
     );
     align(&lines)
 }

@@ -18,7 +18,7 @@ pub(super) fn format(entries: &[Entry]) -> String {
     Vec::from_iter(
         entries
             .iter()
-            .map(|it| format!("{},{},{}", it.topic, it.partition, it.offset)),
+            .map(|entry| format!("{},{},{}", entry.topic, entry.partition, entry.offset)),
     )
     .join("\n")
 }
@@ -27,7 +27,8 @@ pub(super) fn format(entries: &[Entry]) -> String {
 pub(super) fn parse(text: &str) -> Result<Vec<(String, Entry)>, String> {
     let mut all = match text.trim_start().starts_with('[') {
         true => {
-            let entries: Vec<Entry> = serde_json::from_str(text).map_err(|it| it.to_string())?;
+            let entries: Vec<Entry> =
+                serde_json::from_str(text).map_err(|error| error.to_string())?;
             (1..)
                 .map(|number| format!("entry {number}"))
                 .zip(entries)
@@ -35,11 +36,11 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, Entry)>, String> {
         }
         false => parse_lines(text)?,
     };
-    for (place, it) in &all {
-        if TopicName::new(&it.topic).is_err() {
+    for (place, entry) in &all {
+        if TopicName::new(&entry.topic).is_err() {
             return Err(format!("{place} has an invalid topic name"));
         }
-        if it.partition < 0 || it.offset < 0 {
+        if entry.partition < 0 || entry.offset < 0 {
             return Err(format!("{place} has a negative number"));
         }
     }
@@ -65,26 +66,30 @@ fn parse_lines(text: &str) -> Result<Vec<(String, Entry)>, String> {
     for (number, line) in (1..).zip(text.split(['\n', '\r']).map(str::trim)) {
         let separator = [';', '\t', '|', ',']
             .into_iter()
-            .find(|it| line.contains(*it));
+            .find(|separator| line.contains(*separator));
         let fields = line
             .split(separator.unwrap_or(' '))
-            .map(|it| it.trim().trim_matches('"'));
-        let fields = Vec::from_iter(fields.filter(|it| separator.is_some() || !it.is_empty()));
-        if fields.iter().all(|it| it.is_empty())
+            .map(|field| field.trim().trim_matches('"'));
+        let fields =
+            Vec::from_iter(fields.filter(|field| separator.is_some() || !field.is_empty()));
+        if fields.iter().all(|field| field.is_empty())
             || line.starts_with('#')
             || line.starts_with("sep=")
         {
             continue;
         }
-        if let [Some(a), Some(b), Some(c)] =
-            COLUMNS.map(|name| fields.iter().position(|it| it.eq_ignore_ascii_case(name)))
-        {
-            (order, width) = ([a, b, c], fields.len());
+        if let [Some(a), Some(b), Some(c)] = COLUMNS.map(|name| {
+            fields
+                .iter()
+                .position(|field| field.eq_ignore_ascii_case(name))
+        }) {
+            order = [a, b, c];
+            width = fields.len();
             continue;
         }
         if fields
             .get(width..)
-            .is_none_or(|rest| rest.iter().any(|it| !it.is_empty()))
+            .is_none_or(|rest| rest.iter().any(|field| !field.is_empty()))
         {
             return Err(format!(
                 "line {number} must have {width} fields, such as topic,partition,offset"
@@ -126,7 +131,7 @@ mod tests {
         ] {
             assert_eq!(
                 format(&Vec::from_iter(
-                    parse(text).unwrap().into_iter().map(|it| it.1)
+                    parse(text).unwrap().into_iter().map(|line| line.1)
                 )),
                 "a,1,20"
             );

@@ -99,12 +99,17 @@ pub(crate) fn quotas(options: &QuotasOptions) -> Result<Output, AdminError> {
                 Action::List(owner) => list(router, &owner.entity()).await,
                 Action::Set { change, values } => {
                     note_units(&Vec::from_iter(
-                        values.iter().map(|it| (it.0.clone(), it.1.to_string())),
+                        values
+                            .iter()
+                            .map(|quota| (quota.0.clone(), quota.1.to_string())),
                     ));
                     alter(
                         router,
                         change,
-                        values.iter().map(|it| (it.0.clone(), Some(it.1))).collect(),
+                        values
+                            .iter()
+                            .map(|quota| (quota.0.clone(), Some(quota.1)))
+                            .collect(),
                     )
                     .await
                 }
@@ -112,7 +117,7 @@ pub(crate) fn quotas(options: &QuotasOptions) -> Result<Output, AdminError> {
                     alter(
                         router,
                         change,
-                        keys.iter().map(|it| (it.clone(), None)).collect(),
+                        keys.iter().map(|key| (key.clone(), None)).collect(),
                     )
                     .await
                 }
@@ -132,8 +137,8 @@ impl Owner {
         Entity(
             parts
                 .into_iter()
-                .filter(|it| it.1.is_some() || it.2)
-                .map(|it| (it.0.to_owned(), it.1.clone()))
+                .filter(|part| part.1.is_some() || part.2)
+                .map(|part| (part.0.to_owned(), part.1.clone()))
                 .collect(),
         )
     }
@@ -176,7 +181,7 @@ async fn alter(
         .0
         .values()
         .flatten()
-        .filter(|it| it.starts_with("User:") || it.contains('*'))
+        .filter(|name| name.starts_with("User:") || name.contains('*'))
     {
         note(&format!(
             "{name} may match nothing: a quota has an exact name, without a type or a wildcard"
@@ -187,7 +192,7 @@ async fn alter(
         let own = all.remove(&entity).unwrap_or_default();
         for (key, _) in values
             .iter()
-            .filter(|it| it.1.is_none() && !own.contains_key(&it.0))
+            .filter(|quota| quota.1.is_none() && !own.contains_key(&quota.0))
         {
             note(&format!("{entity} has no quota {key}"));
         }
@@ -195,7 +200,7 @@ async fn alter(
     router
         .retry(async || quotas::alter(router, &entity, &values, change.dry_run).await)
         .await?;
-    let keys = Vec::from_iter(values.iter().map(|it| it.0.as_str()));
+    let keys = Vec::from_iter(values.iter().map(|quota| quota.0.as_str()));
     let done = format!("changed {} of {entity}", keys.join(", "));
     Ok(Listing::new(json!({"entity": entity.0, "changed": keys})).outcome(change.dry_run, &done))
 }

@@ -60,13 +60,13 @@ pub(super) async fn repair(
     };
     let mut progress = run(router, &request, &options.wait).await?;
     // A disabled table ends with its files.
-    if progress.0.iter().all(|it| !it.has_table) && !options.start_over {
+    if progress.0.iter().all(|repair| !repair.has_table) && !options.start_over {
         return Err(AdminError::Refused(format!(
             "topic {topic} has no table: its strandline.table.format is none"
         )));
     }
-    let repaired = progress.sum(|it| it.repaired_files);
-    if let unchanged @ 1.. = progress.sum(|it| it.unchanged_files.unwrap_or(0)) {
+    let repaired = progress.sum(|repair| repair.repaired_files);
+    if let unchanged @ 1.. = progress.sum(|repair| repair.unchanged_files.unwrap_or(0)) {
         crate::exit::print_error(&format!(
             "{} cannot be converted again, because records have left the log or were compacted",
             count(unchanged, "file")
@@ -89,10 +89,10 @@ async fn run(
         partitions,
         ..request.clone()
     };
-    let describe = async || ask_leaders(&lookup, |it| DescribeRepair(part(it))).await;
-    let start = async || ask_leaders(&lookup, |it| StartRepair(part(it))).await;
+    let describe = async || ask_leaders(&lookup, |indexes| DescribeRepair(part(indexes))).await;
+    let start = async || ask_leaders(&lookup, |indexes| StartRepair(part(indexes))).await;
     let query = async || match Progress::of(describe().await?) {
-        it if it.is_accepted() => Ok(it),
+        progress if progress.is_accepted() => Ok(progress),
         _ => start().await.map(Progress::of),
     };
     watch(query, (!wait.no_wait).then_some(wait)).await
@@ -100,7 +100,7 @@ async fn run(
 
 impl Progress {
     fn of(mut all: Vec<Repairing>) -> Self {
-        all.sort_by_key(|it| it.partition);
+        all.sort_by_key(|repair| repair.partition);
         Self(all)
     }
 
@@ -109,23 +109,23 @@ impl Progress {
     }
 
     fn is_done(&self) -> bool {
-        self.0.iter().all(|it| it.is_done)
+        self.0.iter().all(|repair| repair.is_done)
     }
 
     fn is_accepted(&self) -> bool {
-        self.0.iter().all(|it| it.is_accepted)
+        self.0.iter().all(|repair| repair.is_accepted)
     }
 
     fn listing(&self, topic: &str, repaired: u64, is_detached: bool) -> Listing {
-        let files = self.sum(|it| it.files);
-        let lost_rows = self.sum(|it| it.lost_rows);
-        let undecodable = self.sum(|it| it.undecodable_files.unwrap_or(0));
-        let errors = Vec::from_iter(self.0.iter().filter_map(|it| {
-            Some(json!({"partition": it.partition, "error": it.error.as_ref()?}))
+        let files = self.sum(|repair| repair.files);
+        let lost_rows = self.sum(|repair| repair.lost_rows);
+        let undecodable = self.sum(|repair| repair.undecodable_files.unwrap_or(0));
+        let errors = Vec::from_iter(self.0.iter().filter_map(|repair| {
+            Some(json!({"partition": repair.partition, "error": repair.error.as_ref()?}))
         }));
         let mut listing = Listing::new(json!({
             "topic": topic, "done": self.is_done(), "files": files, "repaired_files": repaired, "errors": errors,
-            "undecodable_files": undecodable, "lost_rows": lost_rows, "lost": Vec::from_iter(self.0.iter().flat_map(|it| &it.lost)),
+            "undecodable_files": undecodable, "lost_rows": lost_rows, "lost": Vec::from_iter(self.0.iter().flat_map(|repair| &repair.lost)),
         }));
         listing.has_problems = lost_rows > 0
             || undecodable > 0
@@ -158,7 +158,9 @@ impl Progress {
 
 impl Status for Progress {
     fn is_working(&self) -> bool {
-        self.0.iter().any(|it| !it.is_done && it.error.is_none())
+        self.0
+            .iter()
+            .any(|repair| !repair.is_done && repair.error.is_none())
     }
 
     fn waiting(&self) -> &[String] {
@@ -166,7 +168,7 @@ impl Status for Progress {
     }
 
     fn progress(&self) -> String {
-        match (self.is_accepted(), self.sum(|it| it.open_files)) {
+        match (self.is_accepted(), self.sum(|repair| repair.open_files)) {
             (false, _) => "another repair of the table is in progress".to_owned(),
             (true, 0) => "the repair is in progress".to_owned(),
             (true, files) => format!("{} left to check or repair", count(files, "file")),

@@ -153,16 +153,17 @@ async fn list(router: &Router, has_internal: bool) -> Result<Listing, AdminError
         .topics;
     let rows = topics
         .iter()
-        .filter(|it| has_internal || !it.is_internal)
+        .filter(|topic| has_internal || !topic.is_internal)
         .map(|topic| {
             let all = || topic.partitions.iter();
-            let short = all().filter(|it| it.isr_nodes.len() < it.replica_nodes.len());
+            let short =
+                all().filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len());
             json!({
-                "topic": topic.name.as_ref().map(|it| it.as_str()),
+                "topic": topic.name.as_ref().map(|name| name.as_str()),
                 "partitions": all().len(),
-                "replicas": all().map(|it| it.replica_nodes.len()).min(),
+                "replicas": all().map(|partition| partition.replica_nodes.len()).min(),
                 "under_replicated": short.count(),
-                "offline": all().filter(|it| it.leader_id.0 < 0).count(),
+                "offline": all().filter(|partition| partition.leader_id.0 < 0).count(),
             })
         });
     let columns = [
@@ -183,8 +184,10 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
         .retry(async || router.topic(name).await)
         .await?
         .partitions;
-    let online = partitions.iter().filter(|it| it.leader_id.0 >= 0);
-    let online = Vec::from_iter(online.map(|it| it.partition_index));
+    let online = partitions
+        .iter()
+        .filter(|partition| partition.leader_id.0 >= 0);
+    let online = Vec::from_iter(online.map(|partition| partition.partition_index));
     let lookup = Lookup::new(router, name, &online);
     let mut found: [Offsets; 4] = Default::default();
     for (offsets, timestamp) in
@@ -194,12 +197,12 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
     {
         *offsets = lookup.available(timestamp).await;
     }
-    let ids = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(|it| it.0));
-    let rows = Vec::from_iter(partitions.iter().map(|it| {
-        let [start, local, tiered, end] = found.each_ref().map(|all| all.get(&it.partition_index));
+    let ids = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(|id| id.0));
+    let rows = Vec::from_iter(partitions.iter().map(|partition| {
+        let [start, local, tiered, end] = found.each_ref().map(|all| all.get(&partition.partition_index));
         json!({
-            "partition": it.partition_index, "leader": Some(it.leader_id.0).filter(|id| *id >= 0),
-            "replicas": ids(&it.replica_nodes), "isr": ids(&it.isr_nodes),
+            "partition": partition.partition_index, "leader": Some(partition.leader_id.0).filter(|id| *id >= 0),
+            "replicas": ids(&partition.replica_nodes), "isr": ids(&partition.isr_nodes),
             "start": start, "end": end,
             "local_start": local, "tiered_end": tiered.map(|last| last.saturating_add(1)),
         })
@@ -208,7 +211,7 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
     let settings = match configs::describe(router, Resource::Topic(name)).await {
         Ok(all) => all
             .into_iter()
-            .filter(|it| it["source"] == "topic")
+            .filter(|setting| setting["source"] == "topic")
             .collect(),
         Err(error) => {
             title.push_str(&format!("; cannot read its settings: {error}"));
@@ -246,7 +249,9 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     )
     .await
     {
-        Err(it) if options.if_not_exists && it.code() == Some(ErrorCode::TopicAlreadyExists) => {
+        Err(error)
+            if options.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) =>
+        {
             Ok(false)
         }
         result => result.map(|()| true),
@@ -306,13 +311,13 @@ async fn await_spread(router: &Router, name: &str, is_current: &dyn Fn(usize) ->
     let request = metadata_request(Some(&[name]));
     let step = async || {
         for broker in router.metadata(Some(&[])).await?.brokers {
-            let it = only(
+            let topic = only(
                 router
                     .send(To::Broker(broker.node_id.0), &request)
                     .await?
                     .topics,
             )?;
-            if !is_current(it.partitions.len()) {
+            if !is_current(topic.partitions.len()) {
                 return Ok(false);
             }
         }

@@ -66,7 +66,11 @@ pub(super) async fn trim(router: &Router, options: &Trim) -> Result<Listing, Adm
             .change(async || delete(&lookup, &mut pending).await)
             .await
     {
-        let done = Vec::from_iter(partitions.iter().filter(|it| !pending.contains_key(it)));
+        let done = Vec::from_iter(
+            partitions
+                .iter()
+                .filter(|index| !pending.contains_key(index)),
+        );
         if !done.is_empty() {
             note(&format!("partitions {done:?} are trimmed"));
         }
@@ -82,11 +86,11 @@ pub(super) async fn trim(router: &Router, options: &Trim) -> Result<Listing, Adm
 async fn delete(lookup: &Lookup<'_, Router>, pending: &mut Offsets) -> Result<(), Error> {
     let mut results = Vec::new();
     for (leader, indexes) in lookup.by_leader().await? {
-        let own = indexes.iter().filter_map(|it| {
+        let own = indexes.iter().filter_map(|index| {
             Some(
                 DeleteRecordsPartition::default()
-                    .with_partition_index(*it)
-                    .with_offset(*pending.get(it)?),
+                    .with_partition_index(*index)
+                    .with_offset(*pending.get(index)?),
             )
         });
         let topic = DeleteRecordsTopic::default()
@@ -98,7 +102,7 @@ async fn delete(lookup: &Lookup<'_, Router>, pending: &mut Offsets) -> Result<()
         let request = DeleteRecordsRequest::default()
             .with_topics(vec![topic])
             .with_timeout_ms(CHANGE_TIMEOUT_MS);
-        for it in only(
+        for partition in only(
             lookup
                 .client
                 .send(To::Broker(leader), &request)
@@ -107,15 +111,15 @@ async fn delete(lookup: &Lookup<'_, Router>, pending: &mut Offsets) -> Result<()
         )?
         .partitions
         {
-            let why = (it.error_code == ErrorCode::PolicyViolation.code())
+            let why = (partition.error_code == ErrorCode::PolicyViolation.code())
                 .then_some("the topic is read-only, or its cleanup.policy lacks delete");
             results.push(check(
-                &format!("partition {}-{}", lookup.topic, it.partition_index),
-                it.error_code,
+                &format!("partition {}-{}", lookup.topic, partition.partition_index),
+                partition.error_code,
                 why,
             ));
-            if it.error_code == 0 {
-                pending.remove(&it.partition_index);
+            if partition.error_code == 0 {
+                pending.remove(&partition.partition_index);
             }
         }
     }

@@ -39,16 +39,18 @@ pub(super) async fn upload(
         topic: topic.to_owned(),
         ends: indexes
             .iter()
-            .filter_map(|it| Some((*it, *ends.get(it)?)))
+            .filter_map(|index| Some((*index, *ends.get(index)?)))
             .collect(),
     };
-    let start = async || ask_leaders(&lookup, |it| StartUpload(request(it))).await;
-    let describe = async || ask_leaders(&lookup, |it| DescribeUpload(request(it))).await;
+    let start = async || ask_leaders(&lookup, |indexes| StartUpload(request(indexes))).await;
+    let describe = async || ask_leaders(&lookup, |indexes| DescribeUpload(request(indexes))).await;
     let mut progress = Progress::of(start().await?);
     if !wait.no_wait {
         let query = async || match Progress::of(describe().await?) {
-            it if it.is_declined && it.obstacles.is_empty() => start().await.map(Progress::of),
-            it => Ok(it),
+            progress if progress.is_declined && progress.obstacles.is_empty() => {
+                start().await.map(Progress::of)
+            }
+            progress => Ok(progress),
         };
         progress = watch(query, Some(wait)).await?;
     }
@@ -66,16 +68,19 @@ pub(super) async fn upload(
 impl Progress {
     fn of(partitions: Vec<Uploading>) -> Self {
         let mut progress = Self::default();
-        for it in partitions.into_iter().filter(|it| it.remaining_offsets > 0) {
+        for upload in partitions
+            .into_iter()
+            .filter(|upload| upload.remaining_offsets > 0)
+        {
             progress.remaining_offsets = progress
                 .remaining_offsets
-                .saturating_add_signed(it.remaining_offsets);
-            progress.is_declined |= !it.is_requested;
-            let why = it
+                .saturating_add_signed(upload.remaining_offsets);
+            progress.is_declined |= !upload.is_requested;
+            let why = upload
                 .obstacle
                 .as_ref()
-                .map(|it| printable::text(it.as_bytes()));
-            let why = why.map(|why| format!("partition {}: {why}", it.partition));
+                .map(|obstacle| printable::text(obstacle.as_bytes()));
+            let why = why.map(|why| format!("partition {}: {why}", upload.partition));
             progress.obstacles.extend(why);
         }
         progress

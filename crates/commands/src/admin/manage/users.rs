@@ -83,10 +83,9 @@ pub(crate) fn users(options: &UsersOptions) -> Result<Output, AdminError> {
 async fn list(router: &Router) -> Result<Listing, AdminError> {
     let mut rows = Vec::new();
     for (user, all) in router.retry(async || users::describe(router).await).await? {
-        rows.extend(
-            all.iter()
-                .map(|it| json!({"user": user, "mechanism": it.0.name(), "iterations": it.1})),
-        );
+        rows.extend(all.iter().map(
+            |hashing| json!({"user": user, "mechanism": hashing.0.name(), "iterations": hashing.1}),
+        ));
     }
     let columns = ["user", "mechanism", "iterations"];
     Ok(Listing::of_rows(sorted(rows, &columns), &columns))
@@ -102,7 +101,7 @@ async fn set(router: &Router, options: &Set) -> Result<Listing, AdminError> {
     };
     let mut all = users::to_set(&existing, options.mechanism);
     // The command may have to log in again between the requests.
-    all.sort_by_key(|it| is_own_login(router, user, it.0));
+    all.sort_by_key(|hashing| is_own_login(router, user, hashing.0));
     let mechanism = options.mechanism.unwrap_or(DEFAULT_MECHANISM);
     for &(each, rounds) in &all {
         let request = users::upsertion(user, &password, each, options.iterations.unwrap_or(rounds));
@@ -113,7 +112,7 @@ async fn set(router: &Router, options: &Set) -> Result<Listing, AdminError> {
             note(&format!("{} has the new password", each.name()));
         }
     }
-    for (kept, _) in existing.iter().filter(|it| !all.contains(it)) {
+    for (kept, _) in existing.iter().filter(|hashing| !all.contains(hashing)) {
         note(&format!("{} keeps its old password", kept.name()));
     }
     let listing = Listing::new(json!({"user": user, "mechanism": mechanism.name()}));
@@ -129,10 +128,17 @@ async fn delete(
     chosen: Option<ScramMechanism>,
     is_dry_run: bool,
 ) -> Result<Listing, AdminError> {
-    let mechanisms = credentials(router, user).await?.into_iter().map(|it| it.0);
-    let mechanisms =
-        Vec::from_iter(mechanisms.filter(|it| chosen.is_none_or(|chosen| chosen == *it)));
-    if mechanisms.iter().any(|it| is_own_login(router, user, *it)) {
+    let mechanisms = credentials(router, user)
+        .await?
+        .into_iter()
+        .map(|hashing| hashing.0);
+    let mechanisms = Vec::from_iter(
+        mechanisms.filter(|mechanism| chosen.is_none_or(|chosen| chosen == *mechanism)),
+    );
+    if mechanisms
+        .iter()
+        .any(|mechanism| is_own_login(router, user, *mechanism))
+    {
         return Err(AdminError::Refused(format!(
             "this command logs in as {user}, and would lock you out: use another administrator's login"
         )));
@@ -163,8 +169,12 @@ async fn credentials(router: &Router, user: &str) -> Result<Vec<Hashing>, Error>
 }
 
 fn is_own_login(router: &Router, user: &str, mechanism: ScramMechanism) -> bool {
-    let login = router.transport.login.as_ref().and_then(|it| it.password());
-    login.is_some_and(|it| it.user() == user && it.mechanism() == mechanism.name())
+    let login = router
+        .transport
+        .login
+        .as_ref()
+        .and_then(|login| login.password());
+    login.is_some_and(|login| login.user() == user && login.mechanism() == mechanism.name())
 }
 
 fn read_password(file: Option<&Path>) -> Result<String, AdminError> {
@@ -188,6 +198,6 @@ fn read_password(file: Option<&Path>) -> Result<String, AdminError> {
 fn mechanism(text: &str) -> Result<ScramMechanism, &'static str> {
     let found = ScramMechanism::ALL
         .into_iter()
-        .find(|it| it.name().eq_ignore_ascii_case(text));
+        .find(|mechanism| mechanism.name().eq_ignore_ascii_case(text));
     found.ok_or("must be SCRAM-SHA-256 or SCRAM-SHA-512")
 }

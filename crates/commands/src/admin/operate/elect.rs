@@ -11,7 +11,7 @@ use strandline_wire::messages::elect_leaders_request::TopicPartitions;
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
-use crate::admin::operate::selection::{Place, Selection, States, by_topic, ids};
+use crate::admin::operate::selection::{PartitionName, Selection, States, by_topic, ids};
 use crate::admin::requests::CHANGE_TIMEOUT_MS;
 use crate::admin::user_text::note;
 use crate::progress::count;
@@ -34,8 +34,9 @@ pub(super) struct Elect {
 
 pub(super) async fn run(router: &Router, options: &Elect) -> Result<Listing, AdminError> {
     let mut due = options.selection.read(router).await?;
-    due.retain(|_, it| {
-        it.leader_id.0 < 0 || !options.unclean && it.replica_nodes.first() != Some(&it.leader_id)
+    due.retain(|_, partition| {
+        partition.leader_id.0 < 0
+            || !options.unclean && partition.replica_nodes.first() != Some(&partition.leader_id)
     });
     if options.unclean && !due.is_empty() {
         note("after an unclean election, a partition can lack acknowledged records");
@@ -48,10 +49,10 @@ pub(super) async fn run(router: &Router, options: &Elect) -> Result<Listing, Adm
                 .await?
         }
     };
-    let rows = Vec::from_iter(due.iter().map(|(place, it)| {
+    let rows = Vec::from_iter(due.iter().map(|(place, partition)| {
         json!({
-            "topic": place.0, "partition": place.1, "old_leader": Some(it.leader_id.0).filter(|id| *id >= 0),
-            "replicas": ids(&it.replica_nodes), "isr": ids(&it.isr_nodes), "error": failures.get(place),
+            "topic": place.0, "partition": place.1, "old_leader": Some(partition.leader_id.0).filter(|id| *id >= 0),
+            "replicas": ids(&partition.replica_nodes), "isr": ids(&partition.isr_nodes), "error": failures.get(place),
         })
     }));
     let done = format!(
@@ -80,7 +81,7 @@ async fn elect(
     router: &Router,
     due: &States,
     is_unclean: bool,
-) -> Result<BTreeMap<Place, String>, Error> {
+) -> Result<BTreeMap<PartitionName, String>, Error> {
     let topics = by_topic(due.keys()).into_iter().map(|(name, indexes)| {
         TopicPartitions::default()
             .with_topic(string(name).into())
@@ -94,10 +95,16 @@ async fn elect(
     let mut failures = BTreeMap::new();
     check("the election", response.error_code, None)?;
     for topic in response.replica_election_results {
-        for it in topic.partition_result {
-            let place = (topic.topic.to_string(), it.partition_id);
-            let is_offline = due.get(&place).is_some_and(|it| it.leader_id.0 < 0);
-            let why = match check("not elected", it.error_code, it.error_message.as_deref()) {
+        for result in topic.partition_result {
+            let place = (topic.topic.to_string(), result.partition_id);
+            let is_offline = due
+                .get(&place)
+                .is_some_and(|partition| partition.leader_id.0 < 0);
+            let why = match check(
+                "not elected",
+                result.error_code,
+                result.error_message.as_deref(),
+            ) {
                 Err(error) if error.code() != Some(ErrorCode::ElectionNotNeeded) => {
                     error.to_string()
                 }

@@ -52,7 +52,7 @@ enum Action {
         all: bool,
     },
     /// Lowers levels, where the cluster allows that. Level 0 turns a feature off.
-    #[command(mut_arg("levels", |it| it.required(true)))]
+    #[command(mut_arg("levels", |argument| argument.required(true)))]
     Downgrade(Change),
 }
 
@@ -82,15 +82,17 @@ pub(crate) fn features(options: &FeaturesOptions) -> Result<Output, AdminError> 
             let known = router.retry(async || read(router).await).await?;
             let listing = match &options.action {
                 Action::List => Listing::of_rows(
-                    known.iter().map(|it| json!(it)).collect(),
+                    known.iter().map(|feature| json!(feature)).collect(),
                     &["feature", "level", "lowest", "highest"],
                 ),
                 Action::Upgrade { change, all } => {
-                    let lower = known
-                        .iter()
-                        .filter(|it| it.level < it.highest && !CHOICES.contains(&&*it.feature));
+                    let lower = known.iter().filter(|feature| {
+                        feature.level < feature.highest && !CHOICES.contains(&&*feature.feature)
+                    });
                     let levels = match all {
-                        true => lower.map(|it| (it.feature.clone(), it.highest)).collect(),
+                        true => lower
+                            .map(|feature| (feature.feature.clone(), feature.highest))
+                            .collect(),
                         false => change.levels.clone(),
                     };
                     update(router, &known, &Change { levels, ..*change }, UPGRADE).await?
@@ -109,9 +111,9 @@ async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
         .with_client_software_version(string(env!("CARGO_PKG_VERSION")));
     let mut all = Vec::new();
     for broker in router.metadata(Some(&[])).await?.brokers {
-        let it = router.send(To::Broker(broker.node_id.0), &request).await?;
-        check("the features", it.error_code, None)?;
-        all.push(it);
+        let response = router.send(To::Broker(broker.node_id.0), &request).await?;
+        check("the features", response.error_code, None)?;
+        all.push(response);
     }
     if all
         .array_windows()
@@ -121,26 +123,27 @@ async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
     }
     let oldest = all
         .iter()
-        .min_by_key(|it| it.finalized_features_epoch)
+        .min_by_key(|response| response.finalized_features_epoch)
         .ok_or_else(incomplete)?;
     let names = std::collections::BTreeSet::from_iter(
         all.iter()
-            .flat_map(|it| &it.supported_features)
-            .map(|it| &it.name),
+            .flat_map(|response| &response.supported_features)
+            .map(|feature| &feature.name),
     );
     let features = names.into_iter().map(|name| {
-        let ranges = all.iter().map(|it| {
-            it.supported_features
+        let ranges = all.iter().map(|response| {
+            response
+                .supported_features
                 .iter()
-                .find(|it| it.name == *name)
-                .map_or((0, 0), |it| (it.min_version, it.max_version))
+                .find(|feature| feature.name == *name)
+                .map_or((0, 0), |feature| (feature.min_version, feature.max_version))
         });
         let (lowest, highest) = ranges.fold((0, i16::MAX), |a, b| (a.0.max(b.0), a.1.min(b.1)));
         let level = oldest
             .finalized_features
             .iter()
-            .find(|it| it.name == *name)
-            .map_or(0, |it| it.max_version_level);
+            .find(|feature| feature.name == *name)
+            .map_or(0, |feature| feature.max_version_level);
         Feature {
             feature: name.to_string(),
             level,
@@ -162,7 +165,7 @@ async fn update(
         .with_validate_only(change.dry_run);
     let mut rows = Vec::new();
     for (name, level) in &change.levels {
-        let old = known.iter().find(|it| it.feature == *name);
+        let old = known.iter().find(|feature| feature.feature == *name);
         let old = old
             .ok_or_else(|| {
                 AdminError::Refused(format!(
@@ -187,22 +190,28 @@ async fn update(
         );
     }
     let step = async || {
-        let it = router.send(To::Controller, &request).await?;
-        check("the features", it.error_code, it.error_message.as_deref())?;
-        worst(
-            it.results
-                .iter()
-                .map(|it| check(&it.feature, it.error_code, it.error_message.as_deref())),
-        )
+        let response = router.send(To::Controller, &request).await?;
+        check(
+            "the features",
+            response.error_code,
+            response.error_message.as_deref(),
+        )?;
+        worst(response.results.iter().map(|result| {
+            check(
+                &result.feature,
+                result.error_code,
+                result.error_message.as_deref(),
+            )
+        }))
     };
     if !rows.is_empty() {
         router.change(step).await?;
     }
-    let is_current = |it: &Feature| {
+    let is_current = |feature: &Feature| {
         change
             .levels
             .iter()
-            .all(|new| new.0 != it.feature || new.1 == it.level)
+            .all(|new| new.0 != feature.feature || new.1 == feature.level)
     };
     await_spread(router, async || {
         Ok(change.dry_run || read(router).await?.iter().all(is_current))
@@ -221,7 +230,7 @@ fn level(text: &str) -> Result<(String, i16), String> {
         level
             .parse()
             .ok()
-            .filter(|it| *it >= 0)
+            .filter(|level| *level >= 0)
             .ok_or("a level is a number from 0")?,
     ))
 }

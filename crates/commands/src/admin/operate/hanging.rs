@@ -16,22 +16,22 @@ use strandline_wire::messages::{
 };
 
 use crate::admin::offsets::has_offline;
-use crate::admin::operate::selection::{Place, Selection, by_topic, title};
+use crate::admin::operate::selection::{PartitionName, Selection, by_topic, title};
 
 /// The most ids in one request.
 const IDS_PER_REQUEST: usize = 500;
 
 /// The producers of open transactions, by their partition and first offset.
-pub(super) type Open = BTreeMap<(Place, Offset), ProducerState>;
+pub(super) type Open = BTreeMap<(PartitionName, Offset), ProducerState>;
 
 /// Returns the hanging transactions whose last record is at least `idle_ms` old.
 pub(super) async fn find(router: &Router, selection: &Selection, idle_ms: i64) -> Result<Open> {
     let mut suspects = router.retry(async || open(router, selection).await).await?;
-    suspects.retain(|_, it| {
+    suspects.retain(|_, producer| {
         router
             .clock()
             .now_ms()
-            .saturating_sub(it.last_timestamp)
+            .saturating_sub(producer.last_timestamp)
             .max(0)
             >= idle_ms
     });
@@ -50,7 +50,9 @@ pub(super) async fn find(router: &Router, selection: &Selection, idle_ms: i64) -
     let mut found = router.retry(async || open(router, selection).await).await?;
     found.retain(|key, producer| {
         suspects.get(key) == Some(producer)
-            && !known.iter().any(|it| will_end(&it.1, &key.0, producer))
+            && !known
+                .iter()
+                .any(|transaction| will_end(&transaction.1, &key.0, producer))
     });
     Ok(found)
 }
@@ -63,7 +65,7 @@ pub(super) async fn known(router: &Router) -> Result<Vec<(i32, TransactionState)
         .await?
         .brokers
         .iter()
-        .map(|it| it.node_id.0)
+        .map(|broker| broker.node_id.0)
     {
         let listed = router
             .send(To::Broker(broker), &ListTransactionsRequest::default())
@@ -71,16 +73,18 @@ pub(super) async fn known(router: &Router) -> Result<Vec<(i32, TransactionState)
         check("the transactions", listed.error_code, None)?;
         for some in listed.transaction_states.chunks(IDS_PER_REQUEST) {
             let request = DescribeTransactionsRequest::default().with_transactional_ids(
-                some.iter().map(|it| it.transactional_id.clone()).collect(),
+                some.iter()
+                    .map(|transaction| transaction.transactional_id.clone())
+                    .collect(),
             );
-            for it in router
+            for transaction in router
                 .send(To::Broker(broker), &request)
                 .await?
                 .transaction_states
             {
-                if it.error_code != ErrorCode::TransactionalIdNotFound.code() {
-                    check(&it.transactional_id, it.error_code, None)?;
-                    all.push((broker, it));
+                if transaction.error_code != ErrorCode::TransactionalIdNotFound.code() {
+                    check(&transaction.transactional_id, transaction.error_code, None)?;
+                    all.push((broker, transaction));
                 }
             }
         }
@@ -88,24 +92,29 @@ pub(super) async fn known(router: &Router) -> Result<Vec<(i32, TransactionState)
     Ok(all)
 }
 
-pub(super) fn is_open(it: &TransactionState) -> bool {
+pub(super) fn is_open(transaction: &TransactionState) -> bool {
     !matches!(
-        &*it.transaction_state,
+        &*transaction.transaction_state,
         "Empty" | "CompleteCommit" | "CompleteAbort" | "Dead"
     )
 }
 
 /// Once the outcome is decided, the coordinator may omit partitions whose markers are in flight.
-fn will_end(it: &TransactionState, place: &Place, producer: &ProducerState) -> bool {
+fn will_end(
+    transaction: &TransactionState,
+    place: &PartitionName,
+    producer: &ProducerState,
+) -> bool {
     let (topic, index) = place;
     let is_listed = || {
-        it.topics
+        transaction
+            .topics
             .iter()
-            .any(|it| it.topic.as_str() == topic && it.partitions.contains(index))
+            .any(|listed| listed.topic.as_str() == topic && listed.partitions.contains(index))
     };
-    it.producer_id == producer.producer_id
-        && is_open(it)
-        && (&*it.transaction_state != "Ongoing" || is_listed())
+    transaction.producer_id == producer.producer_id
+        && is_open(transaction)
+        && (&*transaction.transaction_state != "Ongoing" || is_listed())
 }
 
 /// Returns the leader epochs of the coordinators. Fails unless the user can see all of their transactions.
@@ -124,18 +133,22 @@ async fn coordinators(router: &Router) -> Result<Vec<i32>> {
     }
     match router.topic(TRANSACTION_STATE_TOPIC).await {
         Err(Error::Missing(_)) => Ok(Vec::new()),
-        topic => Ok(topic?.partitions.iter().map(|it| it.leader_epoch).collect()),
+        topic => Ok(topic?
+            .partitions
+            .iter()
+            .map(|partition| partition.leader_epoch)
+            .collect()),
     }
 }
 
 async fn open(router: &Router, selection: &Selection) -> Result<Open> {
     let mut by_leader = BTreeMap::<_, Vec<_>>::new();
     let mut all = Open::new();
-    for (place, it) in selection.read(router).await? {
-        if it.leader_id.0 < 0 {
+    for (place, state) in selection.read(router).await? {
+        if state.leader_id.0 < 0 {
             return Err(Error::NoLeader(title(&place)));
         }
-        by_leader.entry(it.leader_id.0).or_default().push(place);
+        by_leader.entry(state.leader_id.0).or_default().push(place);
     }
     for (leader, places) in by_leader {
         let topics = by_topic(&places).into_iter().map(|(name, indexes)| {
@@ -145,14 +158,20 @@ async fn open(router: &Router, selection: &Selection) -> Result<Open> {
         });
         let request = DescribeProducersRequest::default().with_topics(topics.collect());
         for topic in router.send(To::Broker(leader), &request).await?.topics {
-            for it in topic.partitions {
-                let place = (topic.name.to_string(), it.partition_index);
-                check(&title(&place), it.error_code, it.error_message.as_deref())?;
-                let open = it
+            for partition in topic.partitions {
+                let place = (topic.name.to_string(), partition.partition_index);
+                check(
+                    &title(&place),
+                    partition.error_code,
+                    partition.error_message.as_deref(),
+                )?;
+                let open = partition
                     .active_producers
                     .into_iter()
-                    .filter(|it| it.current_txn_start_offset >= 0);
-                all.extend(open.map(|it| ((place.clone(), it.current_txn_start_offset), it)));
+                    .filter(|producer| producer.current_txn_start_offset >= 0);
+                all.extend(open.map(|producer| {
+                    ((place.clone(), producer.current_txn_start_offset), producer)
+                }));
             }
         }
     }
@@ -175,11 +194,15 @@ mod tests {
             ("CompleteCommit", 0, false),
         ] {
             let topic = TopicData::default().with_partitions(vec![listed]);
-            let it = TransactionState::default()
+            let transaction = TransactionState::default()
                 .with_transaction_state(string(state))
                 .with_topics(vec![topic]);
             assert_eq!(
-                will_end(&it, &Place::default(), &ProducerState::default()),
+                will_end(
+                    &transaction,
+                    &PartitionName::default(),
+                    &ProducerState::default()
+                ),
                 expected,
                 "{state}"
             );

@@ -11,13 +11,13 @@ use strandline_wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsReque
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
-use crate::admin::operate::selection::{Place, Selection, States, by_topic, title};
+use crate::admin::operate::selection::{PartitionName, Selection, States, by_topic, title};
 use crate::admin::user_text::note;
 
 /// A replica's log, or its copy on the way to another disk.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Log {
-    pub(super) place: Place,
+    pub(super) place: PartitionName,
     pub(super) broker: i32,
     pub(super) is_future: bool,
     pub(super) dir: String,
@@ -27,15 +27,15 @@ pub(super) struct Log {
 pub(super) async fn list(router: &Router, selection: &Selection) -> Result<Listing, AdminError> {
     let states = selection.read(router).await?;
     let logs = read(router, &states).await?;
-    if logs.iter().filter(|it| !it.is_future).count()
-        < states.values().map(|it| it.replica_nodes.len()).sum()
+    if logs.iter().filter(|log| !log.is_future).count()
+        < states.values().map(|state| state.replica_nodes.len()).sum()
     {
         note("the list lacks some replicas: they are new, or their brokers or disks are down");
     }
-    let rows = logs.iter().map(|it| {
+    let rows = logs.iter().map(|log| {
         json!({
-            "topic": it.place.0, "partition": it.place.1, "broker": it.broker,
-            "directory": it.dir, "bytes": it.bytes, "future": it.is_future,
+            "topic": log.place.0, "partition": log.place.1, "broker": log.broker,
+            "directory": log.dir, "bytes": log.bytes, "future": log.is_future,
         })
     });
     Ok(Listing::of_rows(
@@ -66,18 +66,18 @@ pub(super) async fn read(router: &Router, states: &States) -> Result<Vec<Log>, E
             .await?
             .brokers
             .iter()
-            .map(|it| it.node_id.0)
+            .map(|broker| broker.node_id.0)
         {
             let response = router.send(To::Broker(broker), &request).await?;
             check(&format!("broker {broker}"), response.error_code, None)?;
             for dir in response.results {
                 for topic in dir.topics {
-                    all.extend(topic.partitions.iter().map(|it| Log {
-                        place: (topic.name.to_string(), it.partition_index),
+                    all.extend(topic.partitions.iter().map(|partition| Log {
+                        place: (topic.name.to_string(), partition.partition_index),
                         broker,
-                        is_future: it.is_future_key,
+                        is_future: partition.is_future_key,
                         dir: dir.log_dir.trim_end_matches('/').to_owned(),
-                        bytes: it.partition_size,
+                        bytes: partition.partition_size,
                     }));
                 }
             }
@@ -91,7 +91,7 @@ pub(super) async fn read(router: &Router, states: &States) -> Result<Vec<Log>, E
 /// Chooses the directory of a replica, which need not exist yet. Its current directory cancels a move.
 pub(super) async fn assign(
     router: &Router,
-    place: &Place,
+    place: &PartitionName,
     broker: i32,
     path: &str,
 ) -> Result<(), Error> {

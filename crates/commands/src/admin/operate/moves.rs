@@ -19,7 +19,7 @@ use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::operate::log_dirs::{self, Log};
 use crate::admin::operate::plan::{self, Racks, Target};
-use crate::admin::operate::selection::{Place, Selection, States, ids, title};
+use crate::admin::operate::selection::{PartitionName, Selection, States, ids, title};
 use crate::admin::operate::throttle::{self, Throttle};
 use crate::admin::options::WaitOptions;
 use crate::admin::requests::{CHANGE_TIMEOUT_MS, await_spread};
@@ -29,7 +29,7 @@ use crate::admin::user_text::{note, read_text};
 use crate::progress::count;
 
 /// Why partitions have not moved.
-type Failures = BTreeMap<Place, String>;
+type Failures = BTreeMap<PartitionName, String>;
 
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("target").args(["to", "replication_factor", "file"]).required(true))]
@@ -69,7 +69,7 @@ pub(super) struct Cancel {
 }
 
 /// The partitions that still move.
-struct Moving(BTreeSet<Place>);
+struct Moving(BTreeSet<PartitionName>);
 
 pub(super) async fn run(router: &Router, options: &Move) -> Result<Listing, AdminError> {
     let (plan, states) = options.plan(router).await?;
@@ -87,10 +87,10 @@ pub(super) async fn run(router: &Router, options: &Move) -> Result<Listing, Admi
         }
         failures = result?;
     }
-    let rows = Vec::from_iter(plan.iter().map(|it| {
+    let rows = Vec::from_iter(plan.iter().map(|target| {
         json!({
-            "topic": it.topic, "partition": it.partition, "old_replicas": ids(&states[&it.place()].replica_nodes),
-            "new_replicas": it.replicas, "error": failures.get(&it.place()),
+            "topic": target.topic, "partition": target.partition, "old_replicas": ids(&states[&target.place()].replica_nodes),
+            "new_replicas": target.replicas, "error": failures.get(&target.place()),
         })
     }));
     let verb = if options.wait.no_wait {
@@ -126,14 +126,14 @@ pub(super) async fn list(router: &Router, selection: &Selection) -> Result<Listi
     let between_brokers = ongoing(router)
         .await?
         .into_iter()
-        .filter(|it| selection.has(&it.0))
-        .map(|((topic, index), it)| {
+        .filter(|reassignment| selection.has(&reassignment.0))
+        .map(|((topic, index), reassignment)| {
             json!({
-                "topic": topic, "partition": index, "replicas": ids(&it.replicas),
-                "adding": ids(&it.adding_replicas), "removing": ids(&it.removing_replicas),
+                "topic": topic, "partition": index, "replicas": ids(&reassignment.replicas),
+                "adding": ids(&reassignment.adding_replicas), "removing": ids(&reassignment.removing_replicas),
             })
         });
-    let between_disks = logs.iter().filter(|it| it.is_future).map(|it| json!({"topic": it.place.0, "partition": it.place.1, "replicas": [it.broker], "directory": it.dir}));
+    let between_disks = logs.iter().filter(|log| log.is_future).map(|log| json!({"topic": log.place.0, "partition": log.place.1, "replicas": [log.broker], "directory": log.dir}));
     Ok(Listing::of_rows(
         between_brokers.chain(between_disks).collect(),
         &[
@@ -153,11 +153,15 @@ pub(super) async fn cancel(router: &Router, options: &Cancel) -> Result<Listing,
         ongoing(router)
             .await?
             .into_keys()
-            .filter(|it| options.selection.has(it)),
+            .filter(|place| options.selection.has(place)),
     );
     let failures = reassign(
         router,
-        &Vec::from_iter(places.iter().map(|it| Target::new(it.clone(), Vec::new()))),
+        &Vec::from_iter(
+            places
+                .iter()
+                .map(|place| Target::new(place.clone(), Vec::new())),
+        ),
     )
     .await?;
     for [log, copy] in logs.array_windows() {
@@ -166,11 +170,9 @@ pub(super) async fn cancel(router: &Router, options: &Cancel) -> Result<Listing,
             places.insert(log.place.clone());
         }
     }
-    let rows = Vec::from_iter(
-        places
-            .iter()
-            .map(|it| json!({"topic": it.0, "partition": it.1, "error": failures.get(it)})),
-    );
+    let rows = Vec::from_iter(places.iter().map(
+        |place| json!({"topic": place.0, "partition": place.1, "error": failures.get(place)}),
+    ));
     let done = format!(
         "cancelled {}",
         count(places.len().saturating_sub(failures.len()) as u64, "move")
@@ -193,7 +195,7 @@ impl Move {
         let live = Racks::from_iter(
             brokers
                 .iter()
-                .map(|it| (it.node_id.0, it.rack.as_deref().map(str::to_owned))),
+                .map(|broker| (broker.node_id.0, broker.rack.as_deref().map(str::to_owned))),
         );
         let plan = match (&self.file, self.replication_factor) {
             (Some(path), _) => plan::parse(&read_text(path)?)
@@ -203,32 +205,36 @@ impl Move {
             }
             _ => states
                 .keys()
-                .map(|it| Target::new(it.clone(), self.to.clone()))
+                .map(|place| Target::new(place.clone(), self.to.clone()))
                 .collect(),
         };
         plan::check(&plan, &states, &live).map_err(AdminError::Refused)?;
         let moving = ongoing(router).await?;
-        for it in plan
+        for target in plan
             .iter()
             .filter(|_| !self.allow_fewer && self.replication_factor.is_none())
         {
-            let place = it.place();
-            let old = moving
-                .get(&place)
-                .map_or(states[&place].replica_nodes.len(), |it| {
-                    it.replicas.len().saturating_sub(it.adding_replicas.len())
-                });
-            if it.replicas.len() < old {
+            let place = target.place();
+            let old =
+                moving
+                    .get(&place)
+                    .map_or(states[&place].replica_nodes.len(), |reassignment| {
+                        reassignment
+                            .replicas
+                            .len()
+                            .saturating_sub(reassignment.adding_replicas.len())
+                    });
+            if target.replicas.len() < old {
                 return Err(AdminError::Refused(format!(
                     "{} would go from {old} replicas to {}: list all of its brokers, or add --allow-fewer",
                     title(&place),
-                    it.replicas.len()
+                    target.replicas.len()
                 )));
             }
         }
         let states = plan
             .iter()
-            .filter_map(|it| states.remove_entry(&it.place()))
+            .filter_map(|target| states.remove_entry(&target.place()))
             .collect();
         Ok((plan, states))
     }
@@ -243,9 +249,9 @@ impl Move {
         if let Some(rate) = self.throttle {
             throttle.set(router, plan, states, rate).await?;
         }
-        for it in plan {
-            for (broker, path) in it.dirs() {
-                log_dirs::assign(router, &it.place(), broker, path).await?;
+        for target in plan {
+            for (broker, path) in target.dirs() {
+                log_dirs::assign(router, &target.place(), broker, path).await?;
             }
         }
         let mut failures = reassign(router, plan).await?;
@@ -267,17 +273,17 @@ impl Move {
         };
         let moving = watch(query, Some(&self.wait)).await?;
         await_spread(router, async || Ok(unreached().await?.is_subset(&moving.0))).await;
-        let ended: Result<BTreeSet<Place>, Error> = unreached().await;
+        let ended: Result<BTreeSet<PartitionName>, Error> = unreached().await;
         failures.extend(
             ended?
                 .into_iter()
-                .map(|it| (it, "the move was cancelled or replaced".to_owned())),
+                .map(|place| (place, "the move was cancelled or replaced".to_owned())),
         );
         failures.extend(
             moving
                 .0
                 .into_iter()
-                .map(|it| (it, "it is still moving".to_owned())),
+                .map(|place| (place, "it is still moving".to_owned())),
         );
         Ok(failures)
     }
@@ -287,21 +293,23 @@ impl Move {
         router: &Router,
         plan: &[Target],
         states: &States,
-    ) -> Result<BTreeSet<Place>, Error> {
+    ) -> Result<BTreeSet<PartitionName>, Error> {
         let now = self.selection.read(router).await?;
         let logs = log_dirs::read(router, states).await?;
-        let is_reached = |it: &Target| {
-            let place = it.place();
+        let is_reached = |target: &Target| {
+            let place = target.place();
             let is_in = |log: &Log, dir: (i32, &str)| {
                 !log.is_future && log.place == place && (log.broker, &*log.dir) == dir
             };
             now.get(&place)
-                .is_some_and(|now| ids(&now.replica_nodes) == it.replicas)
-                && it.dirs().all(|dir| logs.iter().any(|log| is_in(log, dir)))
+                .is_some_and(|now| ids(&now.replica_nodes) == target.replicas)
+                && target
+                    .dirs()
+                    .all(|dir| logs.iter().any(|log| is_in(log, dir)))
         };
         Ok(plan
             .iter()
-            .filter(|it| !is_reached(it))
+            .filter(|target| !is_reached(target))
             .map(Target::place)
             .collect())
     }
@@ -312,13 +320,13 @@ impl Moving {
         let copies = log_dirs::read(router, states)
             .await?
             .into_iter()
-            .filter(|it| it.is_future)
-            .map(|it| it.place);
+            .filter(|log| log.is_future)
+            .map(|log| log.place);
         Ok(Self(
             ongoing(router)
                 .await?
                 .into_keys()
-                .filter(|it| states.contains_key(it))
+                .filter(|place| states.contains_key(place))
                 .chain(copies)
                 .collect(),
         ))
@@ -343,7 +351,7 @@ async fn end_throttle(router: &Router, throttle: Throttle, states: &States) -> R
     let moving = Moving::read(router, states).await?;
     throttle::release(
         router,
-        &Vec::from_iter(states.keys().filter(|it| !moving.0.contains(it))),
+        &Vec::from_iter(states.keys().filter(|place| !moving.0.contains(place))),
     )
     .await?;
     if moving.is_working() || !ongoing(router).await?.is_empty() {
@@ -355,21 +363,30 @@ async fn end_throttle(router: &Router, throttle: Throttle, states: &States) -> R
     throttle.restore_rates(router).await
 }
 
-async fn ongoing(router: &Router) -> Result<BTreeMap<Place, OngoingPartitionReassignment>, Error> {
+async fn ongoing(
+    router: &Router,
+) -> Result<BTreeMap<PartitionName, OngoingPartitionReassignment>, Error> {
     let request = ListPartitionReassignmentsRequest::default()
         .with_topics(None)
         .with_timeout_ms(CHANGE_TIMEOUT_MS);
     let step = async || {
-        let it = router.send(To::Controller, &request).await?;
-        check("the moves", it.error_code, it.error_message.as_deref()).map(|()| it.topics)
+        let response = router.send(To::Controller, &request).await?;
+        check(
+            "the moves",
+            response.error_code,
+            response.error_message.as_deref(),
+        )
+        .map(|()| response.topics)
     };
     let topics = router.retry(step).await?.into_iter();
     Ok(topics
         .flat_map(|topic| {
-            topic
-                .partitions
-                .into_iter()
-                .map(move |it| ((topic.name.to_string(), it.partition_index), it))
+            topic.partitions.into_iter().map(move |partition| {
+                (
+                    (topic.name.to_string(), partition.partition_index),
+                    partition,
+                )
+            })
         })
         .collect())
 }
@@ -377,12 +394,12 @@ async fn ongoing(router: &Router) -> Result<BTreeMap<Place, OngoingPartitionReas
 /// A target without replicas cancels the partition's move.
 async fn reassign(router: &Router, plan: &[Target]) -> Result<Failures, Error> {
     let mut topics = BTreeMap::<_, Vec<_>>::new();
-    for it in plan {
-        let replicas =
-            (!it.replicas.is_empty()).then(|| it.replicas.iter().map(|it| (*it).into()).collect());
-        topics.entry(&it.topic).or_default().push(
+    for target in plan {
+        let replicas = (!target.replicas.is_empty())
+            .then(|| target.replicas.iter().map(|id| (*id).into()).collect());
+        topics.entry(&target.topic).or_default().push(
             ReassignablePartition::default()
-                .with_partition_index(it.partition)
+                .with_partition_index(target.partition)
                 .with_replicas(replicas),
         );
     }
@@ -395,16 +412,26 @@ async fn reassign(router: &Router, plan: &[Target]) -> Result<Failures, Error> {
         .with_topics(topics.collect())
         .with_timeout_ms(CHANGE_TIMEOUT_MS);
     let step = async || {
-        let it = router.send(To::Controller, &request).await?;
-        check("the moves", it.error_code, it.error_message.as_deref()).map(|()| it.responses)
+        let response = router.send(To::Controller, &request).await?;
+        check(
+            "the moves",
+            response.error_code,
+            response.error_message.as_deref(),
+        )
+        .map(|()| response.responses)
     };
     let mut failures = Failures::new();
     for topic in router.change(step).await? {
-        for it in topic.partitions {
-            let error = check("refused", it.error_code, it.error_message.as_deref()).err();
+        for partition in topic.partitions {
+            let error = check(
+                "refused",
+                partition.error_code,
+                partition.error_message.as_deref(),
+            )
+            .err();
             failures.extend(error.map(|why| {
                 (
-                    (topic.name.to_string(), it.partition_index),
+                    (topic.name.to_string(), partition.partition_index),
                     why.to_string(),
                 )
             }));
@@ -415,6 +442,6 @@ async fn reassign(router: &Router, plan: &[Target]) -> Result<Failures, Error> {
 
 fn rate(text: &str) -> Result<i64, &'static str> {
     Some(rate_bytes(text)?)
-        .filter(|it| *it >= 1000)
+        .filter(|rate| *rate >= 1000)
         .ok_or("must be at least 1kB")
 }

@@ -110,11 +110,11 @@ pub(crate) fn unregister(options: &UnregisterOptions) -> Result<Output, AdminErr
         }
         let request = UnregisterBrokerRequest::default().with_broker_id(id.into());
         let step = async || {
-            let it = router.send(To::Controller, &request).await?;
+            let response = router.send(To::Controller, &request).await?;
             check(
                 &format!("broker {id}"),
-                it.error_code,
-                it.error_message.as_deref(),
+                response.error_code,
+                response.error_message.as_deref(),
             )
         };
         router.change(step).await?;
@@ -140,31 +140,39 @@ pub(crate) async fn describe_quorum(router: &Router) -> Result<Quorum, Error> {
     Ok(log)
 }
 
-pub(crate) fn voter_row(log: &Quorum, it: &ReplicaState) -> Value {
-    let role = match log.observers.contains(it) {
+pub(crate) fn voter_row(log: &Quorum, replica: &ReplicaState) -> Value {
+    let role = match log.observers.contains(replica) {
         true => "observer",
-        false if it.replica_id == log.leader_id => "controller",
+        false if replica.replica_id == log.leader_id => "controller",
         false => "follower",
     };
-    let lag = (it.log_end_offset >= 0)
-        .then(|| log.high_watermark.saturating_sub(it.log_end_offset).max(0));
-    json!({"voter": it.replica_id.0, "role": role, "lag": lag})
+    let lag = (replica.log_end_offset >= 0).then(|| {
+        log.high_watermark
+            .saturating_sub(replica.log_end_offset)
+            .max(0)
+    });
+    json!({"voter": replica.replica_id.0, "role": role, "lag": lag})
 }
 
 fn describe(log: &Quorum) -> Listing {
-    let rows = Vec::from_iter(log.current_voters.iter().chain(&log.observers).map(|it| {
-        let mut row = voter_row(log, it);
-        row["directory_id"] = directory(it).into();
-        row["last_contact"] = (it.last_fetch_timestamp > 0)
-            .then(|| time(it.last_fetch_timestamp))
-            .into();
-        row
-    }));
-    let leader = Some(log.leader_id.0).filter(|it| *it >= 0);
+    let rows = Vec::from_iter(
+        log.current_voters
+            .iter()
+            .chain(&log.observers)
+            .map(|replica| {
+                let mut row = voter_row(log, replica);
+                row["directory_id"] = directory(replica).into();
+                row["last_contact"] = (replica.last_fetch_timestamp > 0)
+                    .then(|| time(replica.last_fetch_timestamp))
+                    .into();
+                row
+            }),
+    );
+    let leader = Some(log.leader_id.0).filter(|id| *id >= 0);
     let title = format!(
         "the quorum has {} and {} in epoch {}",
         count(log.current_voters.len() as u64, "voter"),
-        leader.map_or("no controller".to_owned(), |it| format!("controller {it}")),
+        leader.map_or("no controller".to_owned(), |id| format!("controller {id}")),
         log.leader_epoch
     );
     let json = json!({"controller": leader, "epoch": log.leader_epoch, "high_watermark": log.high_watermark, "members": rows});
@@ -179,7 +187,9 @@ fn find<'a>(log: &'a Quorum, node: i32, id: Option<&str>) -> Result<&'a ReplicaS
         .current_voters
         .iter()
         .chain(&log.observers)
-        .filter(|it| it.replica_id.0 == node && id.is_none_or(|id| id == directory(it)));
+        .filter(|replica| {
+            replica.replica_id.0 == node && id.is_none_or(|id| id == directory(replica))
+        });
     let why = match (found.next(), found.next()) {
         (Some(member), None) => return Ok(member),
         (None, _) => "no such member: see 'strandline quorum describe'",
@@ -204,13 +214,14 @@ async fn check_majority_without(router: &Router, member: &ReplicaState) -> Resul
         // The newest contact is the responder's present time.
         let now_ms = others
             .iter()
-            .map(|it| it.last_fetch_timestamp)
+            .map(|voter| voter.last_fetch_timestamp)
             .max()
             .unwrap_or(0);
-        others.retain(|it| it.replica_directory_id != member.replica_directory_id);
+        others.retain(|voter| voter.replica_directory_id != member.replica_directory_id);
         let remaining = others.len();
-        others
-            .retain(|it| u128::from(now_ms.abs_diff(it.last_fetch_timestamp)) > waited.as_millis());
+        others.retain(|voter| {
+            u128::from(now_ms.abs_diff(voter.last_fetch_timestamp)) > waited.as_millis()
+        });
         if remaining == 0 {
             return Err(AdminError::Refused(format!(
                 "node {node} is the last voter of the metadata quorum"
@@ -220,7 +231,7 @@ async fn check_majority_without(router: &Router, member: &ReplicaState) -> Resul
             return Ok(());
         }
         if waited >= MAJORITY_TIMEOUT {
-            let silent = Vec::from_iter(others.iter().map(|it| it.replica_id.0));
+            let silent = Vec::from_iter(others.iter().map(|voter| voter.replica_id.0));
             return Err(AdminError::Refused(format!(
                 "the metadata quorum would have no majority without node {node}: first start or remove the voters {silent:?}, which do not respond"
             )));
@@ -235,11 +246,11 @@ async fn remove(router: &Router, member: &ReplicaState) -> Result<(), Error> {
         .with_cluster_id(None)
         .with_voter_id(node)
         .with_voter_directory_id(member.replica_directory_id);
-    let it = router.send(To::Controller, &request).await?;
+    let response = router.send(To::Controller, &request).await?;
     check(
         &format!("node {node}"),
-        it.error_code,
-        it.error_message.as_deref(),
+        response.error_code,
+        response.error_message.as_deref(),
     )
 }
 

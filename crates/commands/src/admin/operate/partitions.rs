@@ -72,17 +72,17 @@ pub(crate) fn partitions(options: &PartitionsOptions) -> Result<Output, AdminErr
     );
     with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
-            Action::List(it) => list(router, it).await,
-            Action::Dirs(it) => log_dirs::list(router, it).await,
-            Action::Move(it) => moves::run(router, it).await,
-            Action::Moves(it) => moves::list(router, it).await,
-            Action::Cancel(it) => moves::cancel(router, it).await,
+            Action::List(filter) => list(router, filter).await,
+            Action::Dirs(selection) => log_dirs::list(router, selection).await,
+            Action::Move(move_options) => moves::run(router, move_options).await,
+            Action::Moves(selection) => moves::list(router, selection).await,
+            Action::Cancel(cancellation) => moves::cancel(router, cancellation).await,
             Action::Unthrottle => {
                 let brokers = throttle::remove_rates(router).await?;
                 Ok(Listing::new(json!({"brokers": brokers}))
                     .line(&format!("removed the rates of brokers {brokers:?}")))
             }
-            Action::Elect(it) => elect::run(router, it).await,
+            Action::Elect(election) => elect::run(router, election).await,
         };
         listing?.output(&options.connect)
     })
@@ -91,9 +91,11 @@ pub(crate) fn partitions(options: &PartitionsOptions) -> Result<Output, AdminErr
 async fn list(router: &Router, filter: &Filter) -> Result<Listing, AdminError> {
     let mut all = filter.selection.read(router).await?;
     if filter.offline {
-        all.retain(|_, it| it.leader_id.0 < 0);
+        all.retain(|_, partition| partition.leader_id.0 < 0);
     } else if filter.under_replicated || filter.under_min_isr {
-        all.retain(|_, it| it.leader_id.0 < 0 || it.isr_nodes.len() < it.replica_nodes.len());
+        all.retain(|_, partition| {
+            partition.leader_id.0 < 0 || partition.isr_nodes.len() < partition.replica_nodes.len()
+        });
     }
     if filter.under_min_isr {
         let mut minimums = BTreeMap::new();
@@ -103,20 +105,22 @@ async fn list(router: &Router, filter: &Filter) -> Result<Listing, AdminError> {
                 .await?;
             let found = settings
                 .into_iter()
-                .find(|it| &*it.name == "min.insync.replicas");
+                .find(|setting| &*setting.name == "min.insync.replicas");
             minimums.insert(
                 topic.to_owned(),
                 found
-                    .and_then(|it| it.value?.parse().ok())
+                    .and_then(|setting| setting.value?.parse().ok())
                     .unwrap_or(1_usize),
             );
         }
-        all.retain(|place, it| it.leader_id.0 < 0 || it.isr_nodes.len() < minimums[&place.0]);
+        all.retain(|place, partition| {
+            partition.leader_id.0 < 0 || partition.isr_nodes.len() < minimums[&place.0]
+        });
     }
-    let rows = all.iter().map(|((topic, index), it)| {
+    let rows = all.iter().map(|((topic, index), partition)| {
         json!({
-            "topic": topic, "partition": index, "leader": Some(it.leader_id.0).filter(|id| *id >= 0),
-            "replicas": ids(&it.replica_nodes), "isr": ids(&it.isr_nodes),
+            "topic": topic, "partition": index, "leader": Some(partition.leader_id.0).filter(|id| *id >= 0),
+            "replicas": ids(&partition.replica_nodes), "isr": ids(&partition.isr_nodes),
         })
     });
     Ok(Listing::of_rows(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use crate::admin::operate::selection::{Place, States, ids, title};
+use crate::admin::operate::selection::{PartitionName, States, ids, title};
 
 /// The rack of each live broker.
 pub(super) type Racks = BTreeMap<i32, Option<String>>;
@@ -28,7 +28,7 @@ struct File {
 }
 
 impl Target {
-    pub(super) fn new(place: Place, replicas: Vec<i32>) -> Self {
+    pub(super) fn new(place: PartitionName, replicas: Vec<i32>) -> Self {
         let (topic, partition) = place;
         Self {
             topic,
@@ -38,7 +38,7 @@ impl Target {
         }
     }
 
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn place(&self) -> PartitionName {
         (self.topic.clone(), self.partition)
     }
 
@@ -47,13 +47,13 @@ impl Target {
         self.replicas
             .iter()
             .copied()
-            .zip(self.log_dirs.iter().map(|it| it.trim_end_matches('/')))
-            .filter(|it| it.1 != "any")
+            .zip(self.log_dirs.iter().map(|dir| dir.trim_end_matches('/')))
+            .filter(|placement| placement.1 != "any")
     }
 }
 
 pub(super) fn parse(text: &str) -> Result<Vec<Target>, String> {
-    match serde_json::from_str(text).map_err(|it| it.to_string())? {
+    match serde_json::from_str(text).map_err(|error| error.to_string())? {
         File {
             version: None | Some(1),
             partitions,
@@ -65,26 +65,28 @@ pub(super) fn parse(text: &str) -> Result<Vec<Target>, String> {
 /// Finds the mistakes in a plan before any part of it starts.
 pub(super) fn check(plan: &[Target], states: &States, live: &Racks) -> Result<(), String> {
     let mut seen = BTreeSet::new();
-    for it in plan {
-        let name = title(&it.place());
+    for target in plan {
+        let name = title(&target.place());
         let old = ids(&states
-            .get(&it.place())
+            .get(&target.place())
             .ok_or_else(|| format!("{name} does not exist"))?
             .replica_nodes);
-        if !seen.insert(it.place()) {
+        if !seen.insert(target.place()) {
             return Err(format!("{name} is listed twice"));
         }
-        if it.replicas.is_empty() || BTreeSet::from_iter(&it.replicas).len() < it.replicas.len() {
+        if target.replicas.is_empty()
+            || BTreeSet::from_iter(&target.replicas).len() < target.replicas.len()
+        {
             return Err(format!(
                 "{name} needs at least one broker, and each only once"
             ));
         }
-        if ![0, it.replicas.len()].contains(&it.log_dirs.len()) {
+        if ![0, target.replicas.len()].contains(&target.log_dirs.len()) {
             return Err(format!(
                 "{name} needs a path or \"any\" in log_dirs for each replica"
             ));
         }
-        if let Some(id) = it
+        if let Some(id) = target
             .replicas
             .iter()
             .find(|id| !live.contains_key(id) && !old.contains(id))
@@ -111,7 +113,10 @@ pub(super) fn resize(states: &States, live: &Racks, factor: usize) -> Result<Vec
                 .copied()
                 .filter(|id| !new.contains(id))
                 .min_by_key(|id| {
-                    let in_rack = new.iter().filter(|it| live.get(it) == live.get(id)).count();
+                    let in_rack = new
+                        .iter()
+                        .filter(|chosen| live.get(chosen) == live.get(id))
+                        .count();
                     (
                         *id != state.leader_id.0,
                         !isr.contains(id),
@@ -129,7 +134,11 @@ pub(super) fn resize(states: &States, live: &Racks, factor: usize) -> Result<Vec
             *loads.entry(id).or_default() += 1;
             new.push(id);
         }
-        new.sort_by_key(|id| old.iter().position(|it| it == id).unwrap_or(usize::MAX));
+        new.sort_by_key(|id| {
+            old.iter()
+                .position(|replica| replica == id)
+                .unwrap_or(usize::MAX)
+        });
         plan.push(Target::new(place.clone(), new));
     }
     Ok(plan)
@@ -142,17 +151,17 @@ mod tests {
     use super::*;
 
     fn cluster(replicas: &[i32], isr: &[i32]) -> (States, Racks) {
-        let brokers = |all: &[i32]| all.iter().map(|it| (*it).into()).collect();
+        let brokers = |all: &[i32]| all.iter().map(|id| (*id).into()).collect();
         let state = State::default()
             .with_leader_id(isr[0].into())
             .with_replica_nodes(brokers(replicas))
             .with_isr_nodes(brokers(isr));
         (
             [0, 1]
-                .map(|it| (("t".to_owned(), it), state.clone()))
+                .map(|index| (("t".to_owned(), index), state.clone()))
                 .into(),
             (1..)
-                .zip("aabb".chars().map(|it| Some(it.into())))
+                .zip("aabb".chars().map(|rack| Some(rack.into())))
                 .collect(),
         )
     }
@@ -161,7 +170,7 @@ mod tests {
     fn resizing_spreads_new_replicas_and_keeps_those_in_sync() {
         let resized = |(states, live), factor| {
             resize(&states, &live, factor)
-                .map(|all| Vec::from_iter(all.into_iter().map(|it| it.replicas)))
+                .map(|all| Vec::from_iter(all.into_iter().map(|target| target.replicas)))
         };
         assert_eq!(resized(cluster(&[1], &[1]), 2).unwrap(), [[1, 3], [1, 4]]);
         assert_eq!(

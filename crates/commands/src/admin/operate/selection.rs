@@ -10,8 +10,8 @@ use strandline_wire::messages::metadata_response::MetadataResponsePartition;
 use crate::admin::offsets;
 
 /// A topic's name, and a partition's index.
-pub(super) type Place = (String, i32);
-pub(super) type States = BTreeMap<Place, MetadataResponsePartition>;
+pub(super) type PartitionName = (String, i32);
+pub(super) type States = BTreeMap<PartitionName, MetadataResponsePartition>;
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Selection {
@@ -44,22 +44,22 @@ impl Selection {
                 topic
                     .partitions
                     .into_iter()
-                    .map(|it| ((name.to_string(), it.partition_index), it)),
+                    .map(|partition| ((name.to_string(), partition.partition_index), partition)),
             );
         }
         all.retain(|place, _| self.has(place));
         Ok(all)
     }
 
-    pub(super) fn has(&self, place: &Place) -> bool {
+    pub(super) fn has(&self, place: &PartitionName) -> bool {
         let (topic, index) = place;
-        self.topic.as_ref().is_none_or(|it| it == topic)
+        self.topic.as_ref().is_none_or(|wanted| wanted == topic)
             && (self.partition.is_empty() || self.partition.contains(index))
     }
 }
 
 pub(super) fn by_topic<'a>(
-    places: impl IntoIterator<Item = &'a Place>,
+    places: impl IntoIterator<Item = &'a PartitionName>,
 ) -> BTreeMap<&'a str, Vec<i32>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for (topic, index) in places {
@@ -69,10 +69,10 @@ pub(super) fn by_topic<'a>(
 }
 
 pub(super) fn ids(brokers: &[BrokerId]) -> Vec<i32> {
-    brokers.iter().map(|it| it.0).collect()
+    brokers.iter().map(|broker| broker.0).collect()
 }
 
-pub(super) fn title(place: &Place) -> String {
+pub(super) fn title(place: &PartitionName) -> String {
     let (topic, index) = place;
     format!("partition {topic}-{index}")
 }

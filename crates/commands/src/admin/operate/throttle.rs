@@ -9,7 +9,7 @@ use strandline_client::configs::Resource;
 use strandline_client::{Result, Router};
 
 use crate::admin::operate::plan::Target;
-use crate::admin::operate::selection::{Place, States, by_topic, ids};
+use crate::admin::operate::selection::{PartitionName, States, by_topic, ids};
 
 const LISTS: [&str; 2] = [
     "leader.replication.throttled.replicas",
@@ -39,43 +39,47 @@ impl Throttle {
     ) -> Result<()> {
         let mut topics = BTreeMap::<_, Vec<_>>::new();
         let mut brokers = BTreeSet::new();
-        for it in plan {
+        for target in plan {
             // Any replica may lead or follow during the move. Those in sync are never throttled.
-            for id in ids(&states[&it.place()].replica_nodes)
+            for id in ids(&states[&target.place()].replica_nodes)
                 .iter()
-                .chain(&it.replicas)
+                .chain(&target.replicas)
             {
                 topics
-                    .entry(&it.topic)
+                    .entry(&target.topic)
                     .or_default()
-                    .push(format!("{}:{id}", it.partition));
+                    .push(format!("{}:{id}", target.partition));
                 brokers.insert(*id);
             }
         }
-        let has_dirs = plan.iter().any(|it| it.dirs().next().is_some());
+        let has_dirs = plan.iter().any(|target| target.dirs().next().is_some());
         let names = || RATES.into_iter().chain(has_dirs.then_some(DISK_RATE));
         for id in router
             .brokers()
             .into_iter()
-            .filter(|it| brokers.contains(it))
+            .filter(|id| brokers.contains(id))
         {
             let old = router
                 .retry(async || Resource::Broker(id).describe(router, false).await)
                 .await?;
             let own = |name| {
                 old.iter()
-                    .find(|it| &*it.name == name && it.config_source == DYNAMIC_BROKER)?
+                    .find(|setting| {
+                        &*setting.name == name && setting.config_source == DYNAMIC_BROKER
+                    })?
                     .value
                     .as_deref()
                     .map(str::to_owned)
             };
-            self.0
-                .push((id, names().map(|it| (it.to_owned(), own(it))).collect()));
+            self.0.push((
+                id,
+                names().map(|name| (name.to_owned(), own(name))).collect(),
+            ));
             alter(
                 router,
                 Resource::Broker(id),
                 names()
-                    .map(|it| (it.to_owned(), Some(rate.to_string())))
+                    .map(|name| (name.to_owned(), Some(rate.to_string())))
                     .collect(),
             )
             .await?;
@@ -90,7 +94,7 @@ impl Throttle {
         for (id, old) in self
             .0
             .into_iter()
-            .filter(|it| router.brokers().contains(&it.0))
+            .filter(|saved| router.brokers().contains(&saved.0))
         {
             alter(router, Resource::Broker(id), old).await?;
         }
@@ -106,7 +110,7 @@ pub(super) async fn remove_rates(router: &Router) -> Result<Vec<i32>> {
         alter(
             router,
             Resource::Broker(id),
-            names().map(|it| (it.to_owned(), None)).collect(),
+            names().map(|name| (name.to_owned(), None)).collect(),
         )
         .await?;
     }
@@ -114,13 +118,13 @@ pub(super) async fn remove_rates(router: &Router) -> Result<Vec<i32>> {
 }
 
 /// Removes partitions from their topics' lists, where they would slow down a returning replica.
-pub(super) async fn release(router: &Router, places: &[&Place]) -> Result<()> {
+pub(super) async fn release(router: &Router, places: &[&PartitionName]) -> Result<()> {
     for (topic, indexes) in by_topic(places.iter().copied()) {
         let is_kept = |entry: &String| {
             entry
                 .split_once(':')
-                .and_then(|it| it.0.parse().ok())
-                .is_none_or(|it| !indexes.contains(&it))
+                .and_then(|parts| parts.0.parse().ok())
+                .is_none_or(|index| !indexes.contains(&index))
         };
         edit_lists(router, topic, &|list| list.retain(is_kept)).await?;
     }
@@ -137,14 +141,21 @@ async fn edit_lists(
     let settings = router
         .retry(async || topic.describe(router, false).await)
         .await?;
-    for it in settings.iter().filter(|it| LISTS.contains(&&*it.name)) {
-        let entries = it.value.as_deref().unwrap_or_default().split([',', ' ']);
-        let old = BTreeSet::from_iter(entries.filter(|it| !it.is_empty()).map(str::to_owned));
+    for setting in settings
+        .iter()
+        .filter(|setting| LISTS.contains(&&*setting.name))
+    {
+        let entries = setting
+            .value
+            .as_deref()
+            .unwrap_or_default()
+            .split([',', ' ']);
+        let old = BTreeSet::from_iter(entries.filter(|entry| !entry.is_empty()).map(str::to_owned));
         let mut new = old.clone();
         edit(&mut new);
         if new != old && !old.contains("*") {
             changes.push((
-                it.name.to_string(),
+                setting.name.to_string(),
                 (!new.is_empty()).then(|| Vec::from_iter(new).join(",")),
             ));
         }

@@ -17,7 +17,7 @@ use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::offsets::has_offline;
 use crate::admin::operate::hanging::{self, Open};
-use crate::admin::operate::selection::{Place, Selection, title};
+use crate::admin::operate::selection::{PartitionName, Selection, title};
 use crate::admin::options::ConnectOptions;
 use crate::admin::user_text::note;
 use crate::exit::Output;
@@ -59,7 +59,7 @@ enum Action {
     /// Lists the open transactions that no coordinator will end, in one topic or in all.
     FindHanging(Search),
     /// Aborts the hanging transactions of a topic. It leaves those that a coordinator will end.
-    #[command(mut_arg("topic", |it| it.required(true)))]
+    #[command(mut_arg("topic", |argument| argument.required(true)))]
     Abort {
         #[command(flatten)]
         search: Search,
@@ -121,9 +121,9 @@ async fn list(router: &Router, id: Option<&str>, has_all: bool) -> Result<Listin
     if has_offline(router, TRANSACTION_STATE_TOPIC).await? {
         note("the list may be incomplete, because a coordinator is down");
     }
-    all.retain(|(_, it)| {
-        id.map_or(has_all || hanging::is_open(it), |id| {
-            it.transactional_id.as_str() == id
+    all.retain(|(_, transaction)| {
+        id.map_or(has_all || hanging::is_open(transaction), |id| {
+            transaction.transactional_id.as_str() == id
         })
     });
     if let Some(id) = id
@@ -131,12 +131,12 @@ async fn list(router: &Router, id: Option<&str>, has_all: bool) -> Result<Listin
     {
         return Err(unknown(id));
     }
-    let rows = all.iter().map(|(coordinator, it)| {
-        let places = it.topics.iter().flat_map(|it| it.partitions.iter().map(|index| format!("{}-{index}", it.topic.as_str())));
+    let rows = all.iter().map(|(coordinator, transaction)| {
+        let places = transaction.topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| format!("{}-{index}", topic.topic.as_str())));
         json!({
-            "transactional_id": it.transactional_id.as_str(), "state": &*it.transaction_state, "coordinator": coordinator,
-            "producer_id": it.producer_id.0, "producer_epoch": it.producer_epoch, "timeout_ms": it.transaction_timeout_ms,
-            "started": hanging::is_open(it).then(|| time(it.transaction_start_time_ms)), "partitions": Vec::from_iter(places),
+            "transactional_id": transaction.transactional_id.as_str(), "state": &*transaction.transaction_state, "coordinator": coordinator,
+            "producer_id": transaction.producer_id.0, "producer_epoch": transaction.producer_epoch, "timeout_ms": transaction.transaction_timeout_ms,
+            "started": hanging::is_open(transaction).then(|| time(transaction.transaction_start_time_ms)), "partitions": Vec::from_iter(places),
         })
     });
     let columns = [
@@ -154,10 +154,10 @@ async fn list(router: &Router, id: Option<&str>, has_all: bool) -> Result<Listin
 }
 
 fn rows(open: &Open) -> Vec<Value> {
-    Vec::from_iter(open.iter().map(|(((topic, index), offset), it)| {
+    Vec::from_iter(open.iter().map(|(((topic, index), offset), producer)| {
         json!({
             "topic": topic, "partition": index, "start_offset": offset,
-            "producer_id": it.producer_id.0, "last_record": time(it.last_timestamp),
+            "producer_id": producer.producer_id.0, "last_record": time(producer.last_timestamp),
         })
     }))
 }
@@ -169,7 +169,7 @@ async fn abort(
     is_dry_run: bool,
 ) -> Result<Listing, AdminError> {
     let mut found = search.run(router).await?;
-    found.retain(|key, _| start.is_none_or(|it| it == key.1));
+    found.retain(|key, _| start.is_none_or(|offset| offset == key.1));
     if found.is_empty() {
         return Err(AdminError::Refused("no such transaction hangs; 'transactions list' shows those that a coordinator will end, and 'transactions fence' ends one now".to_owned()));
     }
@@ -189,7 +189,7 @@ async fn abort(
 
 async fn write_marker(
     router: &Router,
-    place: &Place,
+    place: &PartitionName,
     producer: &ProducerState,
 ) -> Result<(), Error> {
     let topic = WritableTxnMarkerTopic::default()
@@ -229,11 +229,11 @@ async fn fence(router: &Router, id: &str) -> Result<(), Error> {
     let found = hanging::known(router)
         .await?
         .into_iter()
-        .find(|it| it.1.transactional_id.as_str() == id);
-    let (coordinator, it) = found.ok_or_else(|| unknown(id))?;
+        .find(|entry| entry.1.transactional_id.as_str() == id);
+    let (coordinator, transaction) = found.ok_or_else(|| unknown(id))?;
     let request = InitProducerIdRequest::default()
-        .with_transactional_id(Some(it.transactional_id))
-        .with_transaction_timeout_ms(it.transaction_timeout_ms);
+        .with_transactional_id(Some(transaction.transactional_id))
+        .with_transaction_timeout_ms(transaction.transaction_timeout_ms);
     match router
         .send(To::Broker(coordinator), &request)
         .await?

@@ -95,15 +95,15 @@ impl Accumulator {
     pub(super) fn pending(&self) -> Vec<i32> {
         (0..)
             .zip(&self.queues)
-            .filter(|it| !it.1.records.is_empty())
-            .map(|it| it.0)
+            .filter(|entry| !entry.1.records.is_empty())
+            .map(|entry| entry.0)
             .collect()
     }
 
     pub(super) fn first_pending_line(&self) -> Option<u64> {
         self.queues
             .iter()
-            .filter_map(|it| Some(it.records.front()?.0))
+            .filter_map(|queue| Some(queue.records.front()?.0))
             .min()
     }
 
@@ -115,16 +115,21 @@ impl Accumulator {
         }
         let mut builder = BatchBuilder::new(self.compression, TimestampType::CreateTime, 0)
             .with_producer(self.producer_id, self.producer_epoch, queue.sequence);
-        for (line, it) in queue
+        for (line, record) in queue
             .records
             .iter()
             .take(queue.max_records.take().unwrap_or(usize::MAX))
         {
-            let headers = Vec::from_iter(it.headers.iter().map(|it| (&*it.0, it.1.as_deref())));
+            let headers = Vec::from_iter(
+                record
+                    .headers
+                    .iter()
+                    .map(|header| (&*header.0, header.1.as_deref())),
+            );
             let added = builder.append(
-                it.timestamp,
-                it.key.as_deref(),
-                it.value.as_deref(),
+                record.timestamp,
+                record.key.as_deref(),
+                record.value.as_deref(),
                 &headers,
             );
             added.map_err(|error| Error::Refused(format!("line {line}: {error}")))?;
@@ -174,14 +179,15 @@ impl Accumulator {
             if is_large {
                 self.batch_bytes = self.batch_bytes.min(batch.uncompressed_bytes / 2);
             }
-            (queue.in_flight, queue.max_records) = (None, Some(records / 2));
+            queue.in_flight = None;
+            queue.max_records = Some(records / 2);
             return Ok(0);
         }
         if code != Some(ErrorCode::DuplicateSequenceNumber) {
             let detail = response
                 .record_errors
                 .first()
-                .and_then(|it| it.batch_index_error_message.as_deref());
+                .and_then(|error| error.batch_index_error_message.as_deref());
             check(
                 &format!("line {line}"),
                 response.error_code,
@@ -226,26 +232,29 @@ mod tests {
 
     #[test]
     fn a_retry_repeats_the_batch_and_sequences_wrap() {
-        let mut it = Accumulator::new(7, 0, Compression::None);
-        it.queues[0].sequence = i32::MAX;
-        (1..=2).for_each(|line| add(&mut it, line));
+        let mut accumulator = Accumulator::new(7, 0, Compression::None);
+        accumulator.queues[0].sequence = i32::MAX;
+        (1..=2).for_each(|line| add(&mut accumulator, line));
         assert_eq!(
-            send(&mut it, ErrorCode::RequestTimedOut),
+            send(&mut accumulator, ErrorCode::RequestTimedOut),
             (i32::MAX, 2, None)
         );
-        add(&mut it, 3);
-        assert_eq!(send(&mut it, ErrorCode::None), (i32::MAX, 2, Some(2)));
-        assert_eq!(it.first_pending_line(), Some(3));
+        add(&mut accumulator, 3);
         assert_eq!(
-            send(&mut it, ErrorCode::DuplicateSequenceNumber),
+            send(&mut accumulator, ErrorCode::None),
+            (i32::MAX, 2, Some(2))
+        );
+        assert_eq!(accumulator.first_pending_line(), Some(3));
+        assert_eq!(
+            send(&mut accumulator, ErrorCode::DuplicateSequenceNumber),
             (1, 1, Some(1))
         );
-        assert!(it.pending().is_empty());
+        assert!(accumulator.pending().is_empty());
     }
 
     #[test]
     fn only_later_records_use_added_partitions() {
-        let mut it = Accumulator::new(7, 0, Compression::None);
+        let mut accumulator = Accumulator::new(7, 0, Compression::None);
         let record = Record {
             offset: 0,
             timestamp: 1,
@@ -253,12 +262,15 @@ mod tests {
             value: None,
             headers: Vec::new(),
         };
-        it.add(1, record.clone(), None).unwrap();
-        let in_flight = it.batch(0).unwrap();
-        it.grow(6);
-        it.grow(2);
-        it.add(2, record, None).unwrap();
-        assert_eq!(it.pending(), [0, partitioner::of_key(b"key", 6) as i32]);
-        assert_eq!(it.batch(0).unwrap(), in_flight);
+        accumulator.add(1, record.clone(), None).unwrap();
+        let in_flight = accumulator.batch(0).unwrap();
+        accumulator.grow(6);
+        accumulator.grow(2);
+        accumulator.add(2, record, None).unwrap();
+        assert_eq!(
+            accumulator.pending(),
+            [0, partitioner::of_key(b"key", 6) as i32]
+        );
+        assert_eq!(accumulator.batch(0).unwrap(), in_flight);
     }
 }

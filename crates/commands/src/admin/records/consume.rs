@@ -31,7 +31,7 @@ use crate::progress::{ProgressDisplay, count};
   strandline consume orders --from end --follow
   strandline consume orders --partition 2 --from 1500 -n 10
   strandline consume orders refunds --last 5 --format '%t %p %o %v\\n'")]
-#[command(mut_arg("json", |it| it.help("Prints each record as a line of JSON, which produce --json reads")))]
+#[command(mut_arg("json", |argument| argument.help("Prints each record as a line of JSON, which produce --json reads")))]
 pub struct ConsumeOptions {
     /// The topics' names.
     #[arg(required = true, value_delimiter = ',')]
@@ -89,7 +89,7 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         fetcher.decoder = options
             .schema_registry
             .as_ref()
-            .map(|it| Decoder::new(it, &options.connect))
+            .map(|url| Decoder::new(url, &options.connect))
             .transpose()?;
         let mut omissions = Vec::new();
         for topic in &options.topics {
@@ -98,7 +98,9 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
             );
         }
         if options.follow {
-            omissions.drain(..).for_each(|it| print_error(&it));
+            omissions
+                .drain(..)
+                .for_each(|omission| print_error(&omission));
         }
         if let Some(count) = options.last {
             last::seek(router, &mut fetcher.cursors, count, !options.uncommitted).await?;
@@ -123,11 +125,12 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         }
         result?;
         if printer.wants_more() {
-            omissions.iter().for_each(|it| print_error(it));
+            omissions.iter().for_each(|omission| print_error(omission));
         }
         Ok(Output {
             text: String::new(),
-            has_problems: fetcher.has_skipped || fetcher.decoder.is_some_and(|it| it.failures > 0),
+            has_problems: fetcher.has_skipped
+                || fetcher.decoder.is_some_and(|decoder| decoder.failures > 0),
         })
     })
 }
@@ -170,7 +173,7 @@ async fn add_partitions<'a>(
     fetcher: &mut Fetcher<'a>,
 ) -> Result<Vec<String>, Error> {
     let mut partitions = offsets::partitions(router, topic, &options.partition).await?;
-    partitions.retain(|it| !fetcher.cursors.contains_key(&(topic, *it)));
+    partitions.retain(|index| !fetcher.cursors.contains_key(&(topic, *index)));
     if partitions.is_empty() {
         return Ok(Vec::new());
     }
@@ -181,7 +184,11 @@ async fn add_partitions<'a>(
         (to, _) => to,
     };
     let first_ms = options.range().0.time_ms().unwrap_or(i64::MIN);
-    let last_ms = options.range().1.time_ms().map_or(i64::MAX, |it| it - 1);
+    let last_ms = options
+        .range()
+        .1
+        .time_ms()
+        .map_or(i64::MAX, |end_ms| end_ms - 1);
     // The wanted ends come first, so that only an open transaction can make the visible ones lower.
     let wanted = resolve(&lookup, to).await?.into_values();
     lookup.is_committed = !options.uncommitted;
@@ -222,7 +229,7 @@ async fn run<'a>(
             fetcher
                 .cursors
                 .values_mut()
-                .for_each(|it| it.end = Offset::MAX);
+                .for_each(|cursor| cursor.end = Offset::MAX);
         }
         let left = fetcher
             .cursors

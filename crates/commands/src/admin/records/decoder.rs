@@ -30,18 +30,20 @@ pub(super) struct Decoder {
 
 impl Decoder {
     pub(super) fn new(url: &str, options: &ConnectOptions) -> Result<Self, AdminError> {
-        if !url
-            .split(',')
-            .all(|it| it.trim().starts_with("http://") || it.trim().starts_with("https://"))
-        {
+        if !url.split(',').all(|address| {
+            address.trim().starts_with("http://") || address.trim().starts_with("https://")
+        }) {
             return Err(AdminError::usage(
                 "--schema-registry must start with http:// or https://".to_owned(),
             ));
         }
         let config = choose(options)?.login.config()?;
         let login = registry_login(
-            config.registry_user_info.as_ref().map(|it| it.expose()),
-            config.registry_token.as_ref().map(|it| it.expose()),
+            config
+                .registry_user_info
+                .as_ref()
+                .map(|secret| secret.expose()),
+            config.registry_token.as_ref().map(|token| token.expose()),
         );
         Ok(Self {
             registry: Registry::new(url, login, Clock::system()),
@@ -57,10 +59,12 @@ impl Decoder {
             record
                 .headers
                 .iter()
-                .flat_map(|it| it.1.iter().chain([&it.0])),
+                .flat_map(|header| header.1.iter().chain([&header.0])),
         );
-        self.queued_bytes +=
-            size_of::<Record>() + parts.map(|it| size_of_val(it) + it.len()).sum::<usize>();
+        self.queued_bytes += size_of::<Record>()
+            + parts
+                .map(|part| size_of_val(part) + part.len())
+                .sum::<usize>();
         self.queue.push(record);
         if self.queued_bytes < MAX_QUEUED_BYTES {
             ControlFlow::Continue(())
@@ -90,11 +94,11 @@ impl Decoder {
                 .registry
                 .texts(topic, &record, &parts, &mut known)
                 .await
-                .map_err(|it| Error::Unavailable(it.to_string()))?;
+                .map_err(|error| Error::Unavailable(error.to_string()))?;
             for (part, why) in ["key", "value"]
                 .iter()
                 .zip(&texts)
-                .filter_map(|it| Some((it.0, it.1.as_ref()?.as_ref().err()?)))
+                .filter_map(|entry| Some((entry.0, entry.1.as_ref()?.as_ref().err()?)))
             {
                 self.failures += 1;
                 if self.failures <= MAX_REPORTS {

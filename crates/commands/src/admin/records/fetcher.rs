@@ -26,19 +26,19 @@ pub(super) const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A topic's name, and a partition's index.
-pub(super) type Place<'a> = (&'a str, i32);
+pub(super) type PartitionName<'a> = (&'a str, i32);
 
 /// Receives the records.
 pub(super) enum Sink<'s, 'a> {
     Print(&'s mut Printer),
     /// Gets only their offsets, so nothing is decoded.
-    Count(&'s mut dyn FnMut(Place<'a>, Offset)),
+    Count(&'s mut dyn FnMut(PartitionName<'a>, Offset)),
 }
 
 pub(super) struct Fetcher<'a> {
     router: &'a Router,
     is_committed: bool,
-    pub(super) cursors: BTreeMap<Place<'a>, Cursor>,
+    pub(super) cursors: BTreeMap<PartitionName<'a>, Cursor>,
     /// Whether the last round has moved a cursor.
     has_advanced: bool,
     advanced_at: Instant,
@@ -46,7 +46,7 @@ pub(super) struct Fetcher<'a> {
     pub(super) has_skipped: bool,
     pub(super) decoder: Option<Decoder>,
     /// The partitions whose leaders have unread records.
-    backlogs: BTreeSet<Place<'a>>,
+    backlogs: BTreeSet<PartitionName<'a>>,
     /// How long those leaders may take. It grows while their reads from tiered storage time out.
     read_wait_ms: i32,
 }
@@ -69,7 +69,8 @@ impl<'a> Fetcher<'a> {
     /// Returns whether all cursors have reached their ends. Fails if they have ends, but have stalled.
     pub(super) fn is_done(&mut self) -> Result<bool, Error> {
         let clock = self.router.clock();
-        let Some(((topic, index), cursor)) = self.cursors.iter().find(|it| it.1.remaining() > 0)
+        let Some(((topic, index), cursor)) =
+            self.cursors.iter().find(|entry| entry.1.remaining() > 0)
         else {
             return Ok(true);
         };
@@ -88,7 +89,8 @@ impl<'a> Fetcher<'a> {
     pub(super) async fn round(&mut self, sink: &mut Sink<'_, 'a>) -> Result<(), Error> {
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
         let mut topics = BTreeSet::new();
-        for (&(topic, index), cursor) in self.cursors.iter().filter(|it| it.1.remaining() > 0) {
+        for (&(topic, index), cursor) in self.cursors.iter().filter(|entry| entry.1.remaining() > 0)
+        {
             let leader = self
                 .router
                 .leaders(topic)
@@ -110,7 +112,7 @@ impl<'a> Fetcher<'a> {
         let calls = by_leader.into_iter().map(|(leader, wanted)| {
             let has_backlog = wanted
                 .iter()
-                .any(|it| self.backlogs.contains(&(it.0, it.2)));
+                .any(|partition| self.backlogs.contains(&(partition.0, partition.2)));
             let wait_ms = if has_backlog {
                 self.read_wait_ms
             } else {
@@ -130,20 +132,21 @@ impl<'a> Fetcher<'a> {
         for response in responses {
             let mut all = Vec::new();
             let response = response.map_err(|error| results.push(Err(error)));
-            for it in response.into_iter().flat_map(|it| it.responses) {
-                if let Some(&topic) = topics.get(it.topic.as_str()) {
+            for fetched in response.into_iter().flat_map(|response| response.responses) {
+                if let Some(&topic) = topics.get(fetched.topic.as_str()) {
                     all.extend(
-                        it.partitions
+                        fetched
+                            .partitions
                             .into_iter()
-                            .map(|it| ((topic, it.partition_index), it)),
+                            .map(|partition| ((topic, partition.partition_index), partition)),
                     );
                 }
             }
             let mut slow = all
                 .iter()
-                .filter(|it| waited_for.contains(&it.0))
+                .filter(|entry| waited_for.contains(&entry.0))
                 .peekable();
-            if slow.peek().is_some() && !slow.any(|it| has_records(&it.1)) {
+            if slow.peek().is_some() && !slow.any(|entry| has_records(&entry.1)) {
                 self.read_wait_ms = longer_wait(self.read_wait_ms);
             }
             for (place, data) in all {
@@ -155,7 +158,7 @@ impl<'a> Fetcher<'a> {
 
     async fn read(
         &mut self,
-        place: Place<'a>,
+        place: PartitionName<'a>,
         data: PartitionData,
         sink: &mut Sink<'_, 'a>,
     ) -> Result<(), Error> {
@@ -174,7 +177,7 @@ impl<'a> Fetcher<'a> {
             let starts = Lookup::new(self.router, topic, &[index])
                 .list(EARLIEST)
                 .await?;
-            let start = starts.into_values().find(|it| *it > before);
+            let start = starts.into_values().find(|start| *start > before);
             cursor.next = start.ok_or_else(|| {
                 Error::Refused(format!(
                     "{title} no longer has offset {before}: it was truncated or recreated"

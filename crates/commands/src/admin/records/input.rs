@@ -56,18 +56,18 @@ pub(super) fn start(
                     Some(Ok(text))
                         if matches!(format, Format::Json) && text.trim_ascii().is_empty() => {}
                     Some(text) => {
-let found = text.iter().filter(|_| !is_text).flat_map(|it| oddities(it, number == 1));
-for it in found {
-if !warned.contains(&it) {
-warned.push(it);
-print_error(&format!("line {number} {it}, and the records get its exact bytes; --text converts the input"));
+let found = text.iter().filter(|_| !is_text).flat_map(|line| oddities(line, number == 1));
+for oddity in found {
+if !warned.contains(&oddity) {
+warned.push(oddity);
+print_error(&format!("line {number} {oddity}, and the records get its exact bytes; --text converts the input"));
 }}
-let parsed = text.map(|it| if is_text && it.starts_with(UTF8_MARK) { it.slice(UTF8_MARK.len()..) } else { it });
+let parsed = text.map(|line| if is_text && line.starts_with(UTF8_MARK) { line.slice(UTF8_MARK.len()..) } else { line });
 let parsed = parsed.and_then(|text| format.parse(text, clock.now_ms()));
                         chunk.push(Line { number, parsed });
                     }
                 }
-                let has_failed = chunk.last().is_some_and(|it| it.parsed.is_err());
+                let has_failed = chunk.last().is_some_and(|line| line.parsed.is_err());
                 // Complete lines must not wait for a read that may block.
                 let must_send = has_failed || !reader.buffer().contains(&b'\n');
                 if must_send
@@ -100,7 +100,7 @@ fn read_line(reader: &mut dyn BufRead) -> Result<Option<Bytes>, String> {
         .take(MAX_LINE_BYTES as u64 + 1)
         .read_until(b'\n', &mut text);
     let length = read.map_err(|error| format!("cannot read it: {error}"))?;
-    text.pop_if(|it| *it == b'\n');
+    text.pop_if(|byte| *byte == b'\n');
     if text.len() > MAX_LINE_BYTES {
         return Err(format!("it is longer than {} MiB", MAX_LINE_BYTES >> 20));
     }
@@ -123,7 +123,7 @@ impl Format {
             Self::Keyed(separator) => {
                 let at = text
                     .windows(separator.len())
-                    .position(|it| it == separator.as_bytes());
+                    .position(|window| window == separator.as_bytes());
                 let at = at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?;
                 (Some(text.slice(..at)), text.slice(at + separator.len()..))
             }

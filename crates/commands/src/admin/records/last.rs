@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, VecDeque};
 use strandline_client::{Result, Router};
 use strandline_node::cursor::Cursor;
 
-use crate::admin::records::fetcher::{Fetcher, Place, Sink};
+use crate::admin::records::fetcher::{Fetcher, PartitionName, Sink};
 
 const WINDOW_GROWTH: i64 = 4;
 
 /// Advances each cursor until at most `count` records remain.
 pub(super) async fn seek<'a>(
     router: &'a Router,
-    cursors: &mut BTreeMap<Place<'a>, Cursor>,
+    cursors: &mut BTreeMap<PartitionName<'a>, Cursor>,
     count: u32,
     is_committed: bool,
 ) -> Result<()> {
@@ -23,7 +23,7 @@ pub(super) async fn seek<'a>(
     let mut open = BTreeMap::from_iter(
         cursors
             .iter()
-            .map(|(place, it)| (*place, (it.end, count as usize))),
+            .map(|(place, cursor)| (*place, (cursor.end, count as usize))),
     );
     let mut width = i64::from(count);
     while !open.is_empty() {

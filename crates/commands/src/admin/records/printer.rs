@@ -37,7 +37,7 @@ impl Printer {
         [Part::Key, Part::Value]
             .into_iter()
             .zip(shown)
-            .filter_map(|it| it.1.then_some(it.0))
+            .filter_map(|entry| entry.1.then_some(entry.0))
             .collect()
     }
 
@@ -64,7 +64,7 @@ impl Printer {
 
     /// Returns `true` if records may appear between the lines of standard error, also through a pipe.
     pub(super) fn shares_screen(&self) -> bool {
-        let kind = fstat(self.out.get_ref()).map(|it| FileType::from_raw_mode(it.st_mode));
+        let kind = fstat(self.out.get_ref()).map(|status| FileType::from_raw_mode(status.st_mode));
         io::stderr().is_terminal() && (self.is_terminal || kind == Ok(FileType::Fifo))
     }
 
@@ -88,8 +88,9 @@ impl Printer {
                 json_line::format(topic, partition, record, texts)?
             );
         };
-        let [key, value] = texts.map(|it| Some(it?.ok()?.into()));
-        (record.key, record.value) = (key.or(record.key), value.or(record.value));
+        let [key, value] = texts.map(|text| Some(text?.ok()?.into()));
+        record.key = key.or(record.key);
+        record.value = value.or(record.value);
         template.write(&mut self.out, topic, partition, &record, self.is_terminal)
     }
 }

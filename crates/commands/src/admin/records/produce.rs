@@ -43,7 +43,7 @@ const REQUEST_BYTES: usize = 4 << 20;
   strandline produce logs access.log
   echo 'alice:paid' | strandline produce orders --key-separator :
   strandline consume orders --json | strandline produce copy --json")]
-#[command(mut_arg("json", |it| it.help("Reads the JSON lines of consume --json, and prints the result as JSON")))]
+#[command(mut_arg("json", |argument| argument.help("Reads the JSON lines of consume --json, and prints the result as JSON")))]
 pub struct ProduceOptions {
     /// The topic, which must exist.
     topic: String,
@@ -78,7 +78,7 @@ struct Producer<'a> {
 }
 
 pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
-    let file = options.file.as_ref().filter(|it| it.as_os_str() != "-");
+    let file = options.file.as_ref().filter(|path| path.as_os_str() != "-");
     let source: Box<dyn Read + Send> = match file {
         Some(path) => Box::new(File::open(path).map_err(|error| {
             AdminError::usage(format!("cannot read {}: {error}", path.display()))
@@ -141,13 +141,13 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
     offsets::partitions(router, &options.topic, options.partition.as_slice()).await?;
     let request = InitProducerIdRequest::default().with_transactional_id(None);
     let step = async || {
-        let it = router.send(To::Any, &request).await?;
+        let response = router.send(To::Any, &request).await?;
         check(
             &format!("WRITE on topic {}", options.topic),
-            it.error_code,
+            response.error_code,
             None,
         )?;
-        Ok((it.producer_id.0, it.producer_epoch))
+        Ok((response.producer_id.0, response.producer_epoch))
     };
     let (id, epoch) = router.retry(step).await?;
     Ok(Accumulator::new(id, epoch, options.compression))
@@ -158,7 +158,7 @@ async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
     let rows = configs::describe(router, Resource::Topic(topic))
         .await
         .ok()?;
-    let value = |name: &str| rows.iter().find(|it| it["name"] == name)?["value"].as_str();
+    let value = |name: &str| rows.iter().find(|row| row["name"] == name)?["value"].as_str();
     let retention_ms: i64 = value("retention.ms")?.parse().ok()?;
     let applies = retention_ms >= 0
         && value("cleanup.policy")?.contains("delete")
@@ -187,7 +187,7 @@ impl Producer<'_> {
         self.accumulator.rotate();
         for Line { number, parsed } in chunk {
             let added = parsed.and_then(|(record, partition)| {
-                if self.expiry_ms.take_if(|it| (0..*it).contains(&record.timestamp)).is_some() {
+                if self.expiry_ms.take_if(|expiry_ms| (0..*expiry_ms).contains(&record.timestamp)).is_some() {
                     print_error(&format!("line {number} is older than the topic's retention.ms, so such records can expire at once; raise that setting to keep them"));
                 }
                 let partition = partition.filter(|_| !self.options.repartition);
@@ -208,20 +208,28 @@ impl Producer<'_> {
         for (leader, indexes) in lookup.by_leader().await? {
             requests.push((To::Broker(leader), self.request(&indexes)?));
         }
-        let responses = join_all(requests.iter().map(|(to, it)| router.send(*to, it))).await;
+        let responses = join_all(
+            requests
+                .iter()
+                .map(|(to, request)| router.send(*to, request)),
+        )
+        .await;
         let results = requests
             .iter()
             .zip(responses)
             .map(|((_, request), response)| {
                 let topics = response?.responses;
-                let sent = request.topic_data.iter().flat_map(|it| &it.partition_data);
+                let sent = request
+                    .topic_data
+                    .iter()
+                    .flat_map(|topic| &topic.partition_data);
                 let each = sent.map(|sent| {
-                    let mut all = topics.iter().flat_map(|it| &it.partition_responses);
-                    let it = all
-                        .find(|it| it.index == sent.index)
+                    let mut all = topics.iter().flat_map(|topic| &topic.partition_responses);
+                    let partition = all
+                        .find(|partition| partition.index == sent.index)
                         .ok_or_else(incomplete)?;
-                    let records = self.accumulator.complete(sent.index, it)?;
-                    self.acknowledged.update(|it| it + records as u64);
+                    let records = self.accumulator.complete(sent.index, partition)?;
+                    self.acknowledged.update(|count| count + records as u64);
                     Ok(())
                 });
                 worst(each)

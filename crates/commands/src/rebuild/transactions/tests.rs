@@ -107,7 +107,7 @@ fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transacti
             id: &partition("a"),
             cut_end: 10,
             end: 10,
-            is_short: stale.iter().any(|it| it.0 == "a"),
+            is_short: stale.iter().any(|entry| entry.0 == "a"),
         };
         let all = replayed_with(TransactionState::PrepareCommit, stale, is_cut, version);
         all.outcome(&rebuilt, PRODUCER, epoch, 5) == TransactionOutcome::Committed

@@ -22,10 +22,10 @@ pub(crate) async fn list_acls(call: Call) -> Result<Response> {
     let has_authorizer = all.is_some();
     let search = query.search.as_deref();
     let matches = paging::matcher(search);
-    let mut rows = Vec::from_iter(all.into_iter().flatten().map(row).filter(|it| {
-        let is_prefix = it.pattern == PatternType::Prefixed
-            && search.is_some_and(|text| text.starts_with(&it.name));
-        is_prefix || matches(&it.principal) || matches(&it.name) || matches(&it.host)
+    let mut rows = Vec::from_iter(all.into_iter().flatten().map(row).filter(|row| {
+        let is_prefix = row.pattern == PatternType::Prefixed
+            && search.is_some_and(|text| text.starts_with(&row.name));
+        is_prefix || matches(&row.principal) || matches(&row.name) || matches(&row.host)
     }));
     rows.sort_unstable();
     let (page, paging) = paging::page(rows.into_iter(), query.page, query.page_size)?;
@@ -51,7 +51,7 @@ pub(crate) async fn add_acls(call: Call) -> Result<Response> {
         return Err(ErrorKind::Invalid.with(why));
     } else if let Some(why) = all
         .iter()
-        .find_map(|it| acls::doubts(it).next())
+        .find_map(|acl| acls::doubts(acl).next())
         .filter(|_| new.accept_doubt != Some(true))
     {
         return Err(ErrorKind::Conflict.with(format!("this ACL may match nothing, because {why}")));
@@ -67,11 +67,11 @@ pub(crate) async fn add_acls(call: Call) -> Result<Response> {
     responses((status = 204, description = "Done")),
 ))]
 pub(crate) async fn delete_acl(call: Call) -> Result<Response> {
-    let it = acl(call.deletion()?);
-    if let Some(why) = acls::fault(&it) {
+    let binding = acl(call.deletion()?);
+    if let Some(why) = acls::fault(&binding) {
         return Err(ErrorKind::Invalid.with(why));
     }
-    match acls::delete(&call.client, &[it]).await? {
+    match acls::delete(&call.client, &[binding]).await? {
         0 => Err(ErrorKind::NotFound.with("this ACL does not exist")),
         _ => Ok(done()),
     }
@@ -89,18 +89,18 @@ fn row(Acl { pattern, entry }: Acl) -> AclRow {
     }
 }
 
-fn acl(it: AclRow) -> Acl {
+fn acl(row: AclRow) -> Acl {
     Acl {
         pattern: ResourcePattern {
-            kind: it.resource,
-            pattern_type: it.pattern,
-            name: it.name,
+            kind: row.resource,
+            pattern_type: row.pattern,
+            name: row.name,
         },
         entry: AclEntry {
-            principal: it.principal,
-            host: it.host,
-            operation: it.operation,
-            permission: it.permission,
+            principal: row.principal,
+            host: row.host,
+            operation: row.operation,
+            permission: row.permission,
         },
     }
 }

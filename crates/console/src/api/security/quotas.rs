@@ -71,10 +71,10 @@ pub(crate) async fn change_quotas(call: Call) -> Result<Response> {
     }
     let mut is_doubtful = false;
     for EntityPart { kind, name } in change.entity {
-        is_doubtful |= name.as_ref().is_some_and(|it| match kind {
-            EntityKind::Ip => it.parse::<IpAddr>().is_err(),
-            EntityKind::User => it == "*" || it.starts_with("User:"),
-            EntityKind::ClientId => it == "*",
+        is_doubtful |= name.as_ref().is_some_and(|name| match kind {
+            EntityKind::Ip => name.parse::<IpAddr>().is_err(),
+            EntityKind::User => name == "*" || name.starts_with("User:"),
+            EntityKind::ClientId => name == "*",
         });
         if entity.0.insert(type_name(kind).to_owned(), name).is_some() {
             return Err(ErrorKind::Invalid.with("an entity has each kind at most once"));

@@ -25,9 +25,9 @@ pub(crate) async fn list_users(call: Call) -> Result<Response> {
     all.retain(|name, _| matches(name));
     let (page, paging) = paging::page(all.into_iter(), query.page, query.page_size)?;
     let users = page
-        .map(|(name, it)| User {
+        .map(|(name, hashings)| User {
             name,
-            mechanisms: mechanisms(&it),
+            mechanisms: mechanisms(&hashings),
         })
         .collect();
     Ok(json(&UserList {
@@ -74,9 +74,9 @@ pub(crate) async fn set_password(call: Call) -> Result<Response> {
             users::upsertion(&name, &password, mechanism, iterations)
         });
         let result = users::alter(&call.client, &request.await.map_err(unavailable)?).await;
-        result.map_err(|it| unfinished(it.into(), at, mechanism))?;
+        result.map_err(|error| unfinished(error.into(), at, mechanism))?;
     }
-    old.retain(|it| !new.contains(it));
+    old.retain(|mechanism| !new.contains(mechanism));
     Ok(json(&PasswordChange {
         changed: mechanisms(&new),
         unchanged: mechanisms(&old),
@@ -99,7 +99,7 @@ pub(crate) async fn delete_user(call: Call) -> Result<Response> {
     }
     for (at, (mechanism, _)) in all.into_iter().enumerate() {
         let result = users::alter(&call.client, &users::deletion(&name, mechanism)).await;
-        result.map_err(|it| unfinished(it.into(), at, mechanism))?;
+        result.map_err(|error| unfinished(error.into(), at, mechanism))?;
     }
     Ok(done())
 }
@@ -120,7 +120,7 @@ fn strongest_enabled(call: &Call) -> Option<ScramMechanism> {
         .sasl(call.policy.sasl_listener.as_ref()?)?;
     ScramMechanism::ALL
         .into_iter()
-        .rfind(|it| sasl.mechanisms().any(|name| name == it.name()))
+        .rfind(|mechanism| sasl.mechanisms().any(|name| name == mechanism.name()))
 }
 
 /// Each mechanism needs its own request, so a change can stop halfway.
@@ -135,7 +135,7 @@ fn unfinished(mut error: ApiError, done: usize, next: ScramMechanism) -> ApiErro
 }
 
 fn mechanisms(all: &[users::Hashing]) -> Vec<Mechanism> {
-    Vec::from_iter(all.iter().map(|it| match it.0 {
+    Vec::from_iter(all.iter().map(|hashing| match hashing.0 {
         ScramMechanism::Sha256 => Mechanism::Sha256,
         ScramMechanism::Sha512 => Mechanism::Sha512,
     }))

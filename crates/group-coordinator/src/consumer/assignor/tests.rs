@@ -15,7 +15,9 @@ fn topic(at: usize) -> TopicId {
 
 /// Each member has its subscription and its previous target.
 fn problem<'a>(counts: &[i32], members: &'a [(BTreeSet<usize>, Target)]) -> Problem<'a> {
-    let subscriptions = Vec::from_iter(BTreeSet::from_iter(members.iter().map(|it| it.0.clone())));
+    let subscriptions = Vec::from_iter(BTreeSet::from_iter(
+        members.iter().map(|member| member.0.clone()),
+    ));
     let members = members.iter().map(|(topics, previous)| Subscriber {
         subscription: subscriptions.binary_search(topics).unwrap(),
         instance_id: None,
@@ -48,12 +50,12 @@ proptest! {
             let targets = assignor.assign(&problem(&counts, &members));
             let mut expected = 0;
             for (at, count) in counts.iter().enumerate() {
-                let subscribers = members.iter().zip(&targets).filter(|it| it.0.0.contains(&at));
-                let subscribers: Vec<_> = subscribers.map(|it| it.1).collect();
-                let Some(least) = subscribers.iter().map(|it| it.len()).min() else { continue };
+                let subscribers = members.iter().zip(&targets).filter(|member| member.0.0.contains(&at));
+                let subscribers: Vec<_> = subscribers.map(|subscriber| subscriber.1).collect();
+                let Some(least) = subscribers.iter().map(|target| target.len()).min() else { continue };
                 for index in 0..*count {
-                    let owners = subscribers.iter().filter(|it| it.contains(&(topic(at), index)));
-                    let loads: Vec<_> = owners.map(|it| it.len()).collect();
+                    let owners = subscribers.iter().filter(|target| target.contains(&(topic(at), index)));
+                    let loads: Vec<_> = owners.map(|target| target.len()).collect();
                     prop_assert_eq!(loads.len(), 1);
                     prop_assert!(assignor == Assignor::Range || loads[0] <= least + 1);
                     expected += 1;
@@ -89,11 +91,9 @@ proptest! {
 fn range_gives_equal_topics_the_same_ranges_in_the_order_of_instance_ids() {
     let members = vec![(BTreeSet::from([0, 1]), Target::new()); 3];
     let mut problem = problem(&[4, 4], &members);
-    (
-        problem.members[1].instance_id,
-        problem.members[2].instance_id,
-    ) = (Some("b"), Some("a"));
-    let indexes = |target: Target| Vec::from_iter(target.into_iter().map(|it| it.1));
+    problem.members[1].instance_id = Some("b");
+    problem.members[2].instance_id = Some("a");
+    let indexes = |target: Target| Vec::from_iter(target.into_iter().map(|partition| partition.1));
     let targets: Vec<_> = Assignor::Range
         .assign(&problem)
         .into_iter()

@@ -63,8 +63,12 @@ impl<'a> Plan<'a> {
     fn keep_previous(&mut self) -> Vec<BTreeSet<i32>> {
         let problem = self.problem;
         let topics = problem.topics.iter();
-        let mut free: Vec<BTreeSet<i32>> = topics.clone().map(|it| (0..it.1).collect()).collect();
-        let positions: HashMap<_, _> = topics.enumerate().map(|(at, it)| (it.0, at)).collect();
+        let mut free: Vec<BTreeSet<i32>> =
+            topics.clone().map(|topic| (0..topic.1).collect()).collect();
+        let positions: HashMap<_, _> = topics
+            .enumerate()
+            .map(|(at, topic)| (topic.0, at))
+            .collect();
         for (member, subscriber) in problem.members.iter().enumerate() {
             for (id, index) in subscriber.previous {
                 if let Some(topic) = positions.get(id)
@@ -81,7 +85,7 @@ impl<'a> Plan<'a> {
     /// Returns the load and the position of the topic's least loaded subscriber.
     fn least_loaded(&self, topic: usize) -> Option<(usize, usize)> {
         let subscriptions = self.subscriptions_by_topic[topic].iter();
-        let firsts = subscriptions.filter_map(|it| self.by_load[*it].first());
+        let firsts = subscriptions.filter_map(|subscription| self.by_load[*subscription].first());
         firsts.min().copied()
     }
 

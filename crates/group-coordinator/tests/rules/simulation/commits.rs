@@ -81,10 +81,15 @@ impl World {
 
     /// Returns why the coordinator must accept the member's commits, if it must.
     fn right_of(&self, slot: usize) -> Option<&'static str> {
-        let member = self.members[slot].as_ref().filter(|it| !it.is_removed)?;
+        let member = self.members[slot]
+            .as_ref()
+            .filter(|member| !member.is_removed)?;
         if !member.is_classic() {
             let group = self.h.consumer_group();
-            let known = group.members.iter().find(|it| it.member_id == member.id)?;
+            let known = group
+                .members
+                .iter()
+                .find(|known| known.member_id == member.id)?;
             return Some(match known.member_epoch == member.epoch {
                 true => "an owner",
                 false => "an owner with an old epoch",
@@ -100,15 +105,15 @@ impl World {
 
     fn is_completing(&self) -> bool {
         let group = self.h.shard.describe_group(GROUP);
-        group.is_ok_and(|it| it.state == GroupState::CompletingRebalance)
+        group.is_ok_and(|group| group.state == GroupState::CompletingRebalance)
     }
 
     /// Returns why the coordinator must refuse the commit, if it must.
     fn refusal_of(&self, commit: &Commit) -> Option<Refusal> {
         use GroupError as E;
         let group = self.h.shard.describe_any_group(GROUP);
-        let mut known = group.iter().flat_map(|it| &it.members);
-        if !known.any(|it| it.member_id == commit.member_id) {
+        let mut known = group.iter().flat_map(|group| &group.members);
+        if !known.any(|member| member.member_id == commit.member_id) {
             let errors = &[E::UnknownMemberId, E::FencedInstanceId, E::GroupIdNotFound];
             return Some(("a stranger", errors));
         }
@@ -116,7 +121,7 @@ impl World {
             return self.refusal_of_classic_group(commit);
         };
         let mut known = group.members.iter();
-        let member = known.find(|it| it.member_id == commit.member_id)?;
+        let member = known.find(|member| member.member_id == commit.member_id)?;
         let (topic, index) = commit.partition;
         let mut topics = member.assignment.iter();
         let later = (commit.partition, commit.epoch + 1)..(commit.partition, i32::MAX);
@@ -125,9 +130,15 @@ impl World {
             return None;
         } else if commit.epoch > member.member_epoch {
             "a future epoch"
-        } else if !topics.any(|it| it.id == topic && it.partitions.contains(&index)) {
+        } else if !topics
+            .any(|assigned| assigned.id == topic && assigned.partitions.contains(&index))
+        {
             "a partition that the member lacks"
-        } else if self.owners.range(later).any(|it| *it.1 != commit.slot) {
+        } else if self
+            .owners
+            .range(later)
+            .any(|owner| *owner.1 != commit.slot)
+        {
             "a partition that had another owner"
         } else {
             return None;
@@ -140,7 +151,11 @@ impl World {
 
     fn refusal_of_classic_group(&self, commit: &Commit) -> Option<Refusal> {
         use GroupError as E;
-        let mut announced = self.members.iter().flatten().filter_map(|it| it.announced);
+        let mut announced = self
+            .members
+            .iter()
+            .flatten()
+            .filter_map(|member| member.announced);
         if announced.any(|(newer, at_ms)| at_ms > self.reset_ms && newer > commit.epoch) {
             Some(("an old generation", &[E::IllegalGeneration]))
         } else if commit.epoch >= 1_000 {
@@ -161,7 +176,8 @@ impl World {
         self.commits.last_offset += 1;
         let topic = &mut request.topics[0];
         let offset = self.commits.last_offset;
-        (topic.name, topic.id) = (self.h.cluster.topic_name(id)?.to_owned(), Some(id));
+        topic.name = self.h.cluster.topic_name(id)?.to_owned();
+        topic.id = Some(id);
         topic.partitions[0].offset = offset;
         let refusal = self.refusal_of(commit);
         let request = self.h.send(Request::OffsetCommit(request));
@@ -185,7 +201,9 @@ impl World {
     pub(super) fn collect_commits(&mut self) {
         let h = &mut self.h;
         let commits = &mut self.commits;
-        let done = commits.waiting.extract_if(.., |it| h.has_reply(it.0));
+        let done = commits
+            .waiting
+            .extract_if(.., |waiting| h.has_reply(waiting.0));
         for (request, partition, offset) in done.collect::<Vec<_>>() {
             match h.commit_reply(request).topics[0].partitions[0].1 {
                 None => drop(commits.acknowledged.insert(partition, offset)),

@@ -120,7 +120,8 @@ impl Member {
     }
 
     pub(super) fn subscribe(&mut self, topics: BTreeSet<String>) {
-        (self.topics, self.must_send_all) = (topics, true);
+        self.topics = topics;
+        self.must_send_all = true;
     }
 
     /// In a classic group, the members watch the metadata.
@@ -129,7 +130,8 @@ impl Member {
     }
 
     pub(super) fn recover(&mut self) {
-        (self.paused_until_ms, self.revokes_after_ms) = (0, 0);
+        self.paused_until_ms = 0;
+        self.revokes_after_ms = 0;
     }
 
     pub(super) fn leave(&self, h: &mut Harness) {
@@ -181,7 +183,8 @@ impl Member {
         let may_join = self.must_send_all && self.owned == self.assigned;
         let is_due = h.now.monotonic_ms >= self.sent_ms + i64::from(HEARTBEAT_MS);
         if is_due || may_join || self.must_acknowledge || self.joined.is_some() {
-            (self.sent_ms, self.sent_in_term) = (h.now.monotonic_ms, term);
+            self.sent_ms = h.now.monotonic_ms;
+            self.sent_in_term = term;
             self.step_since_ms.get_or_insert(h.now.monotonic_ms);
             self.is_removed &= self.has_partitions();
             self.request = Some(match self.is_classic() {
@@ -203,7 +206,12 @@ impl Member {
         };
         let is_full = std::mem::take(&mut self.must_send_all);
         if std::mem::take(&mut self.must_acknowledge) || is_full {
-            request.owned = Some(self.owned.iter().map(|(id, it)| (*id, vec![*it])).collect());
+            request.owned = Some(
+                self.owned
+                    .iter()
+                    .map(|(id, index)| (*id, vec![*index]))
+                    .collect(),
+            );
         }
         request.instance_id.clone_from(&self.instance_id);
         if *uses_regex {
@@ -226,13 +234,14 @@ impl Member {
             let assignments = assign(&joined, h).into_iter();
             Request::Sync(SyncRequest {
                 assignments: assignments
-                    .map(|(id, it)| (id, classic_assignment(&it)))
+                    .map(|(id, assignment)| (id, classic_assignment(&assignment)))
                     .collect(),
                 group_instance_id: self.instance_id.clone(),
                 ..sync(self.epoch, &self.id, &[])
             })
         } else if may_join {
-            (self.must_send_all, self.confirmed_in_term) = (false, None);
+            self.must_send_all = false;
+            self.confirmed_in_term = None;
             let mut owned = Named::new();
             for (id, index) in &self.owned {
                 if let Some(name) = h.cluster.topic_name(*id) {
@@ -265,11 +274,12 @@ impl Member {
     fn receive(&mut self, reply: Reply, h: &Harness) -> Result<(), GroupError> {
         match reply {
             Reply::ConsumerHeartbeat(outcome) => {
-                let reply = outcome.map_err(|it| it.error)?;
+                let reply = outcome.map_err(|rejection| rejection.error)?;
                 self.epoch = reply.member_epoch;
                 if let Some(topics) = reply.assignment {
-                    let each =
-                        |(id, all): (TopicId, Vec<i32>)| all.into_iter().map(move |it| (id, it));
+                    let each = |(id, all): (TopicId, Vec<i32>)| {
+                        all.into_iter().map(move |index| (id, index))
+                    };
                     self.assigned = topics.into_iter().flat_map(each).collect();
                     self.must_acknowledge = true;
                 }
@@ -298,8 +308,8 @@ impl Member {
                     Some(
                         indexes
                             .into_iter()
-                            .filter(move |it| is_current && *it < count)
-                            .map(move |it| (id, it)),
+                            .filter(move |index| is_current && *index < count)
+                            .map(move |index| (id, index)),
                     )
                 });
                 self.assigned = topics.flatten().collect();
@@ -338,7 +348,9 @@ impl Member {
             | E::FencedMemberEpoch
             | E::IllegalGeneration
             | E::GroupIdNotFound => {
-                (self.epoch, self.assigned, self.owned) = (0, BTreeSet::new(), BTreeSet::new());
+                self.epoch = 0;
+                self.assigned = BTreeSet::new();
+                self.owned = BTreeSet::new();
                 if error != E::IllegalGeneration && self.is_classic() {
                     self.id.clear();
                 }
@@ -358,7 +370,7 @@ fn assign(joined: &JoinReply, h: &Harness) -> Vec<(String, Named)> {
     let members: Vec<_> = joined
         .members
         .iter()
-        .map(|it| subscription_of(&it.metadata))
+        .map(|member| subscription_of(&member.metadata))
         .collect();
     let mut assignments = vec![Named::new(); members.len()];
     for (name, (_, count)) in &h.cluster.topics {
@@ -368,7 +380,7 @@ fn assign(joined: &JoinReply, h: &Harness) -> Vec<(String, Named)> {
                 members[other]
                     .1
                     .get(name)
-                    .is_some_and(|it| it.contains(&index))
+                    .is_some_and(|owned| owned.contains(&index))
             };
             if !(0..members.len()).any(|other| other != at && owns(other)) {
                 assignments[at]
@@ -378,7 +390,7 @@ fn assign(joined: &JoinReply, h: &Harness) -> Vec<(String, Named)> {
             }
         }
     }
-    let ids = joined.members.iter().map(|it| it.member_id.clone());
+    let ids = joined.members.iter().map(|member| member.member_id.clone());
     ids.zip(assignments).collect()
 }
 

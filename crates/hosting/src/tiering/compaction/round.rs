@@ -48,7 +48,7 @@ fn converted_end(config: &TopicConfig, remote: &RemotePartition) -> Offset {
     state
         .missing(remote.view().log_start_offset()..Offset::MAX)
         .first()
-        .map_or(0, |it| it.start)
+        .map_or(0, |missing| missing.start)
 }
 
 #[derive(Clone)]
@@ -71,7 +71,9 @@ impl Round {
         if !applies_to(&config) || is_delayed && config.max_compaction_lag_ms == i64::MAX {
             return None;
         }
-        let is_foreign = partition.with_progress(epoch, |it| it.is_contested || it.is_other_log)?;
+        let is_foreign = partition.with_progress(epoch, |progress| {
+            progress.is_contested || progress.is_other_log
+        })?;
         if is_foreign || entry::whole_end(&partition, remote.view().end_offset()?).is_some() {
             return None;
         }

@@ -42,7 +42,7 @@ pub(super) fn measure(host: &Host, blocked: &Blocked) -> Vec<MeasuredDisk> {
         .log_dirs
         .all()
         .iter()
-        .filter(|it| !it.is_offline() && percent < 100)
+        .filter(|directory| !directory.is_offline() && percent < 100)
     {
         if let Ok(found) = dir.path().metadata()
             && let Some((used, free)) = dir.usage()
@@ -57,17 +57,20 @@ pub(super) fn measure(host: &Host, blocked: &Blocked) -> Vec<MeasuredDisk> {
         }
     }
     let store = host.replicas.broker_context().store_folder.as_deref();
-    for it in disks.values_mut() {
+    for measured in disks.values_mut() {
         let has_store = store
-            .zip(it.dirs.first())
+            .zip(measured.dirs.first())
             .is_some_and(|(store, dir)| snapshot::is_same_disk(store, dir));
-        if has_store || !it.disk.is_near_watermark() && !it.disk.can_fill_quickly() {
-            it.is_watched = false;
+        if has_store || !measured.disk.is_near_watermark() && !measured.disk.can_fill_quickly() {
+            measured.is_watched = false;
             continue;
         }
         let mut all = host.replicas.led_and_followed();
-        all.retain(|p| it.dirs.iter().any(|dir| p.log.is_in(dir)) && snapshot::may_free_copies(p));
-        it.logs
+        all.retain(|p| {
+            measured.dirs.iter().any(|dir| p.log.is_in(dir)) && snapshot::may_free_copies(p)
+        });
+        measured
+            .logs
             .extend(all.into_iter().map(|p| measure_log(p, blocked)));
     }
     disks.into_values().collect()
@@ -78,11 +81,11 @@ fn measure_log(partition: Arc<Partition>, blocked: &Blocked) -> MeasuredLog {
         let replica = partition.replica();
         (
             replica.last_known_tiered_end(),
-            replica.followed_leader().map(|it| it.0),
+            replica.followed_leader().map(|leader| leader.0),
         )
     };
     let of_leader = leader.and_then(|id| blocked.get(&id));
-    let is_blocked = of_leader.is_some_and(|it| it.contains(&partition.identity()));
+    let is_blocked = of_leader.is_some_and(|partitions| partitions.contains(&partition.identity()));
     let can_upload = match leader {
         Some(_) => !is_blocked && snapshot::is_uploading(&partition),
         None => !demand::is_blocked(&partition),

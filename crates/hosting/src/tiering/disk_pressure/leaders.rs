@@ -100,7 +100,7 @@ impl<'h> Leaders<'h> {
                 () = self.host.clock.sleep_until(end) => return,
                 Some((id, blocked)) = self.calls.next() => {
                     self.called.remove(&id);
-                    self.blocked.extend(blocked.map(|it| (id, HashSet::from_iter(it))));
+                    self.blocked.extend(blocked.map(|partitions| (id, HashSet::from_iter(partitions))));
                 }
             }
         }
@@ -110,7 +110,7 @@ impl<'h> Leaders<'h> {
 /// Returns the partitions that the leader cannot upload, if it responds.
 async fn ask(host: &Host, leader: BrokerId, request: SpaceRequest) -> Option<Vec<Key>> {
     let broker_context = host.replicas.broker_context();
-    let all = request.uploads.iter().map(|it| it.0).collect();
+    let all = request.uploads.iter().map(|upload| upload.0).collect();
     let question = Question::Relieve(broker_context.node_id, request);
     match broker_context
         .health
@@ -136,7 +136,7 @@ pub(crate) fn answer(host: &Host, follower: BrokerId, request: SpaceRequest) -> 
     let held = request
         .holds
         .iter()
-        .filter_map(|it| host.replicas.by_id(it.0, it.1).ok());
+        .filter_map(|key| host.replicas.by_id(key.0, key.1).ok());
     for partition in held {
         // A follower that is out of sync delays no commit if its disk fills up.
         match request.stops.contains(&partition.identity())
@@ -150,5 +150,5 @@ pub(crate) fn answer(host: &Host, follower: BrokerId, request: SpaceRequest) -> 
         let led = host.replicas.by_id(*id, *index);
         !led.is_ok_and(|partition| demand::free_below(&partition, *end))
     });
-    blocked.map(|it| it.0).collect()
+    blocked.map(|upload| upload.0).collect()
 }

@@ -77,10 +77,9 @@ fn times_have_the_same_columns_in_json_avro_and_protobuf() {
 #[test]
 fn decimals_are_exact_through_each_widening() {
     let mut table = MemoryTable::of_json("");
-    let rows = read(
-        &table
-            .convert(&[json!("1234"), json!(19.99), json!("!")].map(|it| envelope(decimal(2), it))),
-    );
+    let rows = read(&table.convert(
+        &[json!("1234"), json!(19.99), json!("!")].map(|value| envelope(decimal(2), value)),
+    ));
     assert_eq!(
         rows[..2],
         [json!({"f": "-26588.24"}), json!({"f": "19.99"})]
@@ -103,7 +102,7 @@ fn base64_in_a_change_event_without_a_schema_is_no_number() {
     let rows = read(
         &table.convert(
             &["1234", "1.23"]
-                .map(|it| json!({"op": "c", "source": {}, "after": {"f": it}}).to_string()),
+                .map(|value| json!({"op": "c", "source": {}, "after": {"f": value}}).to_string()),
         ),
     );
     assert_eq!(
@@ -174,7 +173,7 @@ fn unsigned_ids_are_exact_whatever_came_first() {
 fn widths(row: &Value) -> [usize; 2] {
     let rest = row["_rest"]
         .as_str()
-        .map(|it| it.parse::<Value>().unwrap().as_object().unwrap().len());
+        .map(|text| text.parse::<Value>().unwrap().as_object().unwrap().len());
     [
         row.as_object().unwrap().len() - usize::from(rest.is_some()),
         rest.unwrap_or(0),

@@ -53,7 +53,11 @@ async fn every_request_has_a_user_agent() {
     assert!(catalog.load("t").await.unwrap().is_none());
     let line = format!("user-agent: {USER_AGENT}\r\n");
     assert_eq!(
-        heads.lock().iter().filter(|it| it.contains(&line)).count(),
+        heads
+            .lock()
+            .iter()
+            .filter(|head| head.contains(&line))
+            .count(),
         3
     );
 }

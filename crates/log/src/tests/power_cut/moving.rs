@@ -62,7 +62,12 @@ fn a_power_loss_during_a_move_leaves_one_log_with_all_durable_records() {
             let disk = Disk::after_cut(&ops, at, rng);
             disk.write_to(root.path(), after.path()).unwrap();
             let dirs = DIRS.map(|name| open(&after.path().join(name)));
-            let exists = |it: &_| Some(dirs.iter().any(|dir| dir.has_folder(it) == Some(true)));
+            let exists = |partition: &_| {
+                Some(
+                    dirs.iter()
+                        .any(|dir| dir.has_folder(partition) == Some(true)),
+                )
+            };
             let logs = dirs.iter().flat_map(|dir| {
                 dir.resolve_moves(&exists).unwrap();
                 load(dir)
@@ -73,7 +78,9 @@ fn a_power_loss_during_a_move_leaves_one_log_with_all_durable_records() {
             let end = log.log_end_offset();
             assert!(end >= durable, "a cut before {op:?} left only {end}");
             assert_eq!(log.log_start_offset(), 2, "a cut before {op:?}");
-            let expected = history.range(2..end).map(|(at, it)| (*at, it.clone()));
+            let expected = history
+                .range(2..end)
+                .map(|(at, record)| (*at, record.clone()));
             assert_eq!(read(log).0, expected.collect(), "a cut before {op:?}");
         }
     }

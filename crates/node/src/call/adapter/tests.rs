@@ -49,7 +49,8 @@ fn exchange<C: Call>(
     expected: &[u8],
 ) -> Result<C::Reply, Refusal> {
     let incoming = Incoming::take::<RequestOf<C>>(&mut call.write()).unwrap();
-    let response = incoming.response::<RequestOf<C>>(result.map(|it| write_reply::<C::Form>(&it)));
+    let response =
+        incoming.response::<RequestOf<C>>(result.map(|reply| write_reply::<C::Form>(&reply)));
     let escaped = expected.escape_ascii().to_string();
     assert_eq!(encoded(&response, C::VERSION), escaped);
     received::<C>(expected)

@@ -123,22 +123,23 @@ fn a_postponed_upload_names_its_obstacle() {
         change(&mut state);
         assert_eq!(work(&state), [Step::Postpone(obstacle)]);
     };
-    check(|it| it.is_store_full = true, Obstacle::StoreFull);
-    check(|it| it.turn.is_over_rate = true, Obstacle::RateLimit);
-    check(|it| it.log.last_stable = 10, Obstacle::NotStable);
-    check(|it| it.log.high_watermark = 10, Obstacle::NotStable);
-    check(|it| it.log.needs_cuts = true, Obstacle::NextCut);
+    check(|state| state.is_store_full = true, Obstacle::StoreFull);
+    check(|state| state.turn.is_over_rate = true, Obstacle::RateLimit);
+    check(|state| state.log.last_stable = 10, Obstacle::NotStable);
+    check(|state| state.log.high_watermark = 10, Obstacle::NotStable);
+    check(|state| state.log.needs_cuts = true, Obstacle::NextCut);
 }
 
 #[test]
 fn transactions_wait_for_a_cut_while_cuts_succeed_and_the_disk_has_space() {
     let mut state = sealed();
-    (state.log.needs_cuts, state.progress.in_cut) = (true, 0..15);
+    state.log.needs_cuts = true;
+    state.progress.in_cut = 0..15;
     assert_eq!(work(&state), [upload_to(15, false)]);
     let changes: [fn(&mut State); 3] = [
-        |it| it.pressures.next_cut_by_ms = Some(NOW.monotonic_ms),
-        |it| it.pressures.is_above_watermark = true,
-        |it| it.log.is_disk_full = true,
+        |state| state.pressures.next_cut_by_ms = Some(NOW.monotonic_ms),
+        |state| state.pressures.is_above_watermark = true,
+        |state| state.log.is_disk_full = true,
     ];
     for change in changes {
         let mut state = state.clone();
@@ -187,7 +188,8 @@ fn retention_runs_only_beyond_a_limit() {
         (-1, 299, true),
     ] {
         let mut state = idle();
-        (state.settings.retention_ms, state.settings.retention_bytes) = (ms, bytes);
+        state.settings.retention_ms = ms;
+        state.settings.retention_bytes = bytes;
         assert_eq!(matches!(work(&state)[..], [Step::Expire(_)]), expires);
         state.settings.is_deleting = false;
         assert_eq!(work(&state), []);
@@ -209,10 +211,8 @@ fn failed_retention_pauses_unless_the_next_upload_needs_it() {
 #[test]
 fn retention_needs_a_successful_take_over() {
     let mut state = idle();
-    (
-        state.settings.retention_bytes,
-        chain(&mut state).was_taken_over,
-    ) = (1, true);
+    state.settings.retention_bytes = 1;
+    chain(&mut state).was_taken_over = true;
     assert!(matches!(
         work(&state)[..],
         [Step::TakeOver, Step::Expire(_)]
@@ -224,7 +224,8 @@ fn retention_needs_a_successful_take_over() {
 #[test]
 fn missing_offsets_are_examined_before_any_commit() {
     let mut state = idle();
-    (state.log.local_log_start, chain(&mut state).has_due_deletes) = (12, true);
+    state.log.local_log_start = 12;
+    chain(&mut state).has_due_deletes = true;
     assert!(matches!(
         work(&state)[..],
         [Step::FindMissing, Step::Expire(_), Step::RecordGap]
@@ -237,10 +238,8 @@ fn local_copies_go_only_if_the_chain_has_this_log() {
     assert_eq!(steps(&idle(), NOW), [Step::Verify, Step::DeleteLocal(10)]);
     let mut taken = idle();
     let mut other = idle();
-    (
-        chain(&mut taken).was_taken_over,
-        other.progress.is_other_log,
-    ) = (true, true);
+    chain(&mut taken).was_taken_over = true;
+    other.progress.is_other_log = true;
     for state in [taken, other] {
         assert_eq!(steps(&state, NOW), [Step::Verify, Step::DeleteLocal(0)]);
     }
@@ -286,14 +285,12 @@ fn a_demand_uploads_early_but_passes_a_cut_only_without_later_transactions() {
         state.progress.demanded_end = end;
         assert_eq!(
             work(&state),
-            expected.map(|it| upload_to(20, it)).as_slice()
+            expected.map(|is_late| upload_to(20, is_late)).as_slice()
         );
     }
-    (
-        state.log.needs_cuts,
-        state.progress.in_cut,
-        state.progress.demanded_end,
-    ) = (true, 0..15, 20);
+    state.log.needs_cuts = true;
+    state.progress.in_cut = 0..15;
+    state.progress.demanded_end = 20;
     state.log.transactions_end = 15;
     assert_eq!(work(&state), [upload_to(20, true)]);
     state.log.transactions_end = 16;
@@ -316,15 +313,19 @@ fn a_segment_rolls_at_32_mib_hours() {
 #[test]
 fn expiry_waits_for_an_upload_only_briefly_and_only_by_age() {
     let mut state = idle();
-    (state.settings.is_cheap, state.settings.retention_ms) = (true, NOW.wall_ms - 4_000);
+    state.settings.is_cheap = true;
+    state.settings.retention_ms = NOW.wall_ms - 4_000;
     state.untiered.first_append_ms = Some(NOW.wall_ms);
     assert_eq!(work(&state), []);
     let changes: [fn(&mut State); 5] = [
-        |it| it.settings.is_cheap = false,
-        |it| it.settings.retention_ms -= 1_000,
-        |it| it.settings.retention_bytes = 1,
-        |it| it.untiered.first_append_ms = None,
-        |it| (it.log.log_start, it.log.local_log_start) = (5, 5),
+        |state| state.settings.is_cheap = false,
+        |state| state.settings.retention_ms -= 1_000,
+        |state| state.settings.retention_bytes = 1,
+        |state| state.untiered.first_append_ms = None,
+        |state| {
+            state.log.log_start = 5;
+            state.log.local_log_start = 5;
+        },
     ];
     for change in changes {
         let mut state = state.clone();

@@ -51,7 +51,9 @@ impl Rig {
     }
 
     fn start_all(&mut self, offered: &[usize]) -> Vec<usize> {
-        offered.iter().for_each(|it| self.offer(*it, 0, false));
+        offered
+            .iter()
+            .for_each(|index| self.offer(*index, 0, false));
         self.start(Room::of(9))
     }
 
@@ -67,7 +69,7 @@ fn k12_oldest_records_go_first_unless_a_partition_has_waited_too_long() {
     for now_ms in [0, 1, 60_000] {
         rig.now_ms = now_ms;
         let due = [(0, 99), (1, 30), (2, 10), (3, 20)];
-        for (index, rank) in due.into_iter().filter(|it| it.0 == 0 || now_ms > 0) {
+        for (index, rank) in due.into_iter().filter(|entry| entry.0 == 0 || now_ms > 0) {
             rig.offer(index, rank, index == 3);
         }
     }
@@ -103,7 +105,7 @@ fn a_demand_moves_a_queued_job_and_repeats_a_running_one() {
         }),
         [2, 1]
     );
-    assert_eq!([0, 1].map(|it| rig.end(it, &DONE)), [true, false]);
+    assert_eq!([0, 1].map(|index| rig.end(index, &DONE)), [true, false]);
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn each_kind_backs_off_up_to_its_own_limit() {
         assert_eq!(
             rig.roles[0]
                 .failure(kind)
-                .map(|it| (it.attempts, it.since_ms)),
+                .map(|failure| (failure.attempts, failure.since_ms)),
             Some((100, 0))
         );
     }

@@ -71,7 +71,7 @@ impl Issuer {
             {"kty": "EC", "crv": "P-256", "x": "", "y": ""},
             self.key,
         ]});
-        let parts = [&self.header, &self.claims].map(|it| self.base64.encode(it.to_string()));
+        let parts = [&self.header, &self.claims].map(|part| self.base64.encode(part.to_string()));
         let signed = parts.join(".");
         let signature = self.base64.encode((self.sign)(signed.as_bytes()));
         let session = session("OAUTHBEARER", "");

@@ -25,8 +25,8 @@ impl Checker {
     pub(super) fn new(log: &[Extent], limits: Limits) -> Self {
         let offsets = log
             .iter()
-            .filter(|it| it.bytes.is_some())
-            .flat_map(|it| it.offsets.clone());
+            .filter(|extent| extent.bytes.is_some())
+            .flat_map(|extent| extent.offsets.clone());
         Self {
             records: offsets.map(|offset| (offset, Record::default())).collect(),
             limits,
@@ -75,7 +75,7 @@ impl Checker {
             let held = record
                 .locks
                 .get_mut(&epoch)
-                .filter(|it| it.0 == member && it.1 > now_ms);
+                .filter(|lock| lock.0 == member && lock.1 > now_ms);
             if let Some((_, until)) = held {
                 *until = now_ms
                     + if verdict == Verdict::Renew {
@@ -98,15 +98,16 @@ impl Checker {
     pub(super) fn on_dead_letters(&mut self, offsets: Range<i64>) {
         self.records
             .range_mut(offsets)
-            .for_each(|(_, it)| it.has_dead_letter = true);
+            .for_each(|(_, record)| record.has_dead_letter = true);
     }
 
     pub(super) fn assert_nothing_is_lost(&self) {
-        for (offset, it) in &self.records {
-            let has_failed = it.is_rejected || it.deliveries >= self.limits.max_deliveries;
+        for (offset, record) in &self.records {
+            let has_failed = record.is_rejected || record.deliveries >= self.limits.max_deliveries;
             assert!(
-                it.is_accepted || has_failed && it.has_dead_letter == self.limits.has_dead_letters,
-                "{offset} is lost: {it:?}"
+                record.is_accepted
+                    || has_failed && record.has_dead_letter == self.limits.has_dead_letters,
+                "{offset} is lost: {record:?}"
             );
         }
     }
