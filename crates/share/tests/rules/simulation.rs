@@ -121,7 +121,7 @@ impl World {
         else {
             return;
         };
-        if !self.work.is_empty() {
+        if self.work.is_empty() {
             return;
         }
         let (member, all) = self.work.swap_remove(self.random.below(self.work.len()));
