@@ -256,9 +256,7 @@ def test_a_transaction_keeps_its_outcome_while_its_topic_is_deleted(operate, out
             producer.commit_transaction(LIMIT_S)
 
 
-@pytest.mark.parametrize(
-    "outcome", ["commit", pytest.param("abort", marks=pytest.mark.long(reason="repeats [commit] with the other outcome"))]
-)
+@pytest.mark.parametrize("outcome", ["commit", "abort"])
 def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, outcome):
     site = operate(3, RARE_CUTS).start()
     site.create("orders", UNCLEAN, replicas=[2, 3])

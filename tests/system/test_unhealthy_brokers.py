@@ -158,12 +158,7 @@ def test_the_exporter_without_a_bucket_hands_over(s3, operate, stack, is_silent)
 
 
 @pytest.mark.parametrize(
-    "settings",
-    [
-        pytest.param({"segment.bytes": 4 << 20}, marks=pytest.mark.long),
-        pytest.param(WARM, marks=pytest.mark.long(reason="rare: an outage of the store, and a full disk")),
-    ],
-    ids=["sealed segments", "one segment"],
+    "settings", [pytest.param({"segment.bytes": 4 << 20}, marks=pytest.mark.long), WARM], ids=["sealed segments", "one segment"]
 )
 def test_a_full_broker_frees_its_disk_when_its_successor_has_uploaded(s3, operate, stack, settings):
     # The watermark would refuse records before the disk is full, and the disk is too small for a cache.
@@ -184,7 +179,6 @@ def test_a_full_broker_frees_its_disk_when_its_successor_has_uploaded(s3, operat
     assert site.read("orders", 1).items() >= written.items()
 
 
-@pytest.mark.long(reason="rare: a broker without the bucket, and its disk above the watermark")
 def test_drop_spares_records_that_another_replica_can_upload(s3, operate, stack):
     site = operate()
     mount(stack, site, [site.disk(1)])

@@ -64,6 +64,9 @@ pub enum RemovalKind {
     EndOfTiering,
     /// During a failure, the broker gives up acknowledged records to stay available.
     Failover,
+    /// The controller elects a leader that lacks committed records. Its own default decides that. The
+    /// brokers' defaults are not combined, because a dead broker's would then prevent the election.
+    Election,
     /// A table loses files or snapshots.
     Table,
     /// The broker stops maintaining a table or writing dead letters. No record leaves the log.
@@ -96,7 +99,7 @@ impl DataRemoval {
     }
 
     /// Returns the value that removes only what both values allow. It is `own`, unchanged, if that is
-    /// safe enough. If every change removes data, it is `other`.
+    /// safe enough, or if every change removes data.
     pub fn safer(self, own: &str, other: &str) -> String {
         if let Self::Deadline { .. } = self {
             let is_later = Direction::Falls.matches(Some(own), Some(other));
@@ -108,9 +111,8 @@ impl DataRemoval {
                 let shared = items(&value).filter(|item| !item.eq_ignore_ascii_case(gained));
                 Vec::from_iter(shared).join(",")
             }
-            Direction::Falls | Direction::Becomes(_) | Direction::Empties | Direction::Changes => {
-                other.to_owned()
-            }
+            Direction::Falls | Direction::Becomes(_) | Direction::Empties => other.to_owned(),
+            Direction::Changes => value,
         })
     }
 

@@ -9,19 +9,22 @@ use crate::def::Setting;
 use crate::layers::Layers;
 use crate::topic::topic_setting;
 
-const ROLES: &str = "process.roles";
-
 /// Returns `true` if brokers register this broker setting by its name.
 pub(crate) fn is_registered(setting: &Setting) -> bool {
     let in_retention_record = |heir| retention_limit(heir, Retention::UNLIMITED).is_some();
+    let removals = setting.data_removal.removals();
+    let is_for_elections = removals
+        .iter()
+        .any(|removal| removal.kind == RemovalKind::Election);
     setting.data_removal != DataRemoval::Never
+        && !is_for_elections
         && !setting.inherited_by.is_some_and(in_retention_record)
 }
 
 /// Returns the value that all brokers allow, if another broker makes it differ from `own`. The setting
 /// is a topic's, which inherits `own`, or a broker's.
 pub(crate) fn instead_of(setting: &Setting, own: &str, layers: &Layers) -> Option<String> {
-    if setting.data_removal == DataRemoval::Never || is_controllers_own(setting, layers) {
+    if setting.data_removal == DataRemoval::Never {
         return None;
     }
     let others = values_of_brokers(setting, layers);
@@ -36,15 +39,6 @@ pub(crate) fn instead_of(setting: &Setting, own: &str, layers: &Layers) -> Optio
         safest = values_of_brokers(delay, layers).iter().fold(safest, later);
     }
     (safest != own).then_some(safest)
-}
-
-/// Returns `true` if this node is only a controller, and the setting says what it gives up in a
-/// failover. As in Kafka, such a node's own file decides that, and the brokers' files need not have it.
-fn is_controllers_own(setting: &Setting, layers: &Layers) -> bool {
-    let mut removals = setting.data_removal.removals().iter();
-    removals.any(|removal| removal.kind == RemovalKind::Failover)
-        && layers.given.contains_key(ROLES)
-        && !layers.static_text(ROLES).contains("broker")
 }
 
 /// Returns the valid values that the brokers have registered. An older broker may register none.

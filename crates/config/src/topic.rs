@@ -16,7 +16,7 @@ use strandline_types::{TimestampType, TopicName};
 
 use crate::data_removal::Direction::{Becomes, Changes, Falls, Gains};
 use crate::data_removal::RemovalKind::{
-    Compaction, EndOfOutput, EndOfTiering, Expiry, Failover, Table,
+    Compaction, Election, EndOfOutput, EndOfTiering, Expiry, Failover, Table,
 };
 use crate::data_removal::when;
 use crate::def::{
@@ -170,7 +170,7 @@ settings! {
     "Time after its upload at which an object moves to `strandline.tier.storage.class`, in ms. The move can be late by a quarter of this time, and at most by a day."
     strandline_tier_storage_class_after_ms: i64 = long("strandline.tier.storage.class.after.ms", "2592000000").at_least(0).inherits(&[same("strandline.tier.storage.class.after.ms")]).keeps_data();
     "Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."
-    unclean_leader_election_enable: bool = boolean("unclean.leader.election.enable", "false").inherits(&[same("unclean.leader.election.enable")]).removes_data(&[when(Becomes("true"), Failover, "lets an election lose records")]);
+    unclean_leader_election_enable: bool = boolean("unclean.leader.election.enable", "false").inherits(&[same("unclean.leader.election.enable")]).removes_data(&[when(Becomes("true"), Election, "lets an election lose records")]);
 }
 
 pub(crate) fn is_gzip_level(text: &str) -> bool {

@@ -6,8 +6,8 @@ use strandline_types::Retention;
 
 use crate::testing::{broker_config, removing_changes};
 use crate::{
-    BrokerConfig, DataRemoval, DynamicConfigs, Overrides, Scope, Setting, TopicConfig, TopicKind,
-    broker_setting, describe_topic, group_settings, settings_of, topic_setting,
+    BrokerConfig, DataRemoval, DynamicConfigs, Overrides, RemovalKind, Scope, Setting, TopicConfig,
+    TopicKind, broker_setting, describe_topic, group_settings, settings_of, topic_setting,
 };
 
 /// Returns a broker with one setting of its own. Without a cold tier, it accepts every default policy.
@@ -61,7 +61,16 @@ fn the_safest_default_of_all_brokers_applies() {
         assert_ne!(in_effect(&lossy, setting), expected, "{change}");
         for own in [&safe, &lossy] {
             let mixed = in_cluster(own, &[&safe, &lossy]);
-            assert_eq!(in_effect(&mixed, setting), expected, "{change}");
+            // A dead broker's file must not keep the controller from electing another leader.
+            let deciding = match change.removal.kind {
+                RemovalKind::Election => own,
+                _ => &safe,
+            };
+            assert_eq!(
+                in_effect(&mixed, setting),
+                in_effect(deciding, setting),
+                "{change}"
+            );
         }
         // The other broker is of an older release, or has the same file.
         for registered in [&[][..], &[&lossy]] {
@@ -72,24 +81,6 @@ fn the_safest_default_of_all_brokers_applies() {
             );
         }
     }
-}
-
-// H-12: as in Kafka, a user of separate controllers enables unclean elections in their files alone.
-#[test]
-fn a_separate_controller_decides_elections_by_its_own_file_but_not_compaction() {
-    let controller = broker_config([
-        "node.id=1",
-        "process.roles=controller",
-        "listeners=CONTROLLER://localhost:9093",
-        "controller.quorum.voters=1@localhost:9093",
-        "unclean.leader.election.enable=true",
-        "log.cleaner.delete.retention.ms=5",
-    ]);
-    let broker = broker_config([""; 0]).unwrap();
-    let controller = in_cluster(&controller.unwrap(), &[&broker]);
-    let value = |name| in_effect(&controller, broker_setting(name).unwrap());
-    assert_eq!(value("unclean.leader.election.enable"), "true");
-    assert_eq!(value("log.cleaner.delete.retention.ms"), "86400000");
 }
 
 // H-12

@@ -201,7 +201,8 @@ impl Comparison<'_> {
                 let applies = (setting.data_removal)
                     .of_change(Some(&new), Some(&old))
                     .any(|removal| self.must_prevent(removal.kind));
-                applies.then(|| setting.data_removal.safer(&old, &new))
+                let safer = setting.data_removal.safer(&old, &new);
+                (applies && safer != old).then_some(safer)
             }
             // The controller refuses a delay that is longer than its deadline.
             DataRemoval::Deadline { not_before } => {
@@ -219,6 +220,7 @@ impl Comparison<'_> {
             RemovalKind::Expiry
             | RemovalKind::EndOfTiering
             | RemovalKind::Failover
+            | RemovalKind::Election
             | RemovalKind::Table => true,
             RemovalKind::Compaction => self.older.is_compacted(),
             // An output needs further settings, of the topic and in the brokers' files. Without them it

@@ -344,14 +344,18 @@ fn older_metadata_takes_back_every_defined_removal() {
         let found = corrections(&lossy, &safe);
         match change.removal.kind {
             RemovalKind::EndOfOutput => assert!(found.is_empty(), "{change}"),
+            // A recovered quorum can be ahead of the cut, so its value may be the later one.
+            _ if !change.is_one_way() => assert!(found.is_empty(), "{change}"),
             // The policy `delete` stays, but loses its limits.
             RemovalKind::Expiry if name == POLICY => {
                 assert_eq!(found["retention.ms"], "-1", "{change}")
             }
             _ => assert_eq!(found[name], change.safe, "{change}"),
         }
-        if change.is_one_way() {
-            assert!(corrections(&safe, &lossy).is_empty(), "{change}");
+        assert!(corrections(&safe, &lossy).is_empty(), "{change}");
+        // A backup can be from before the level was raised. A refused correction would end the start.
+        for (name, value) in found {
+            assert_eq!(set("t", &name, value).required_level(), 0, "{change}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Decides whether a change can remove data or access. An unknown value counts as the worst one.
+//! Decides whether a change can remove data or access. A value that a broker's file could have changed,
+//! and that the cluster has not described, counts as the worst one.
 
 use strandline_config::{Direction, Setting, broker_setting, group_settings, topic_setting};
 use strandline_types::{Acl, PatternType, Permission};
