@@ -112,7 +112,7 @@ class Cluster:
                 return broker.ready()
 
             try:
-                wait_until(ready, f"node {broker.settings['node.id']} to be ready", 60)
+                wait_until(ready, f"node {broker.settings['node.id']} to be ready", max(60, broker.start_timeout))
             except Failed as error:
                 raise Failed(f"{error}\n{broker.log_tail()}") from None
         return self

@@ -31,6 +31,7 @@ def options(words):
     parser.add_argument("--warm-mb", type=int, help="MB of warm-up traffic for each new broker (default: 1000)")
     parser.add_argument("--hot-mb", type=int, help="MB moved in one hot measurement (default: 1000)")
     parser.add_argument("--cold-mb", type=int, help="MB tiered and replayed (default: 1200)")
+    parser.add_argument("--day-seconds", type=int, help="the measured time of the ordinary day (default: 30); only a multiple of 30 has its share of cuts")
     parser.add_argument("--keep-pages", action="store_true", help="cold replay: leave the store's files in the page cache")
     parser.add_argument("--prime-mib", type=int, help="free memory to touch before each measurement (3000 where the kernel\n"
                         "gives free memory back to a host, else 0; see docs/benchmarks/README.md)")
@@ -54,6 +55,8 @@ def sizes_of(args, scenarios):
     sizes = SMOKE if args.smoke else FULL
     if is_of_headline(scenarios) and not args.smoke:
         sizes = replace(sizes, latency_s=headline.LATENCY_S)
+    if args.day_seconds:
+        sizes = replace(sizes, day_s=args.day_seconds)
     given = {"warm": args.warm_mb, "hot": args.hot_mb, "cold": args.cold_mb}
     return replace(sizes, **{name: mb * 1_000_000 for name, mb in given.items() if mb})
 
@@ -98,7 +101,7 @@ def main(words=None):
     accounting.limit_run(args.limit or (480 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
     rounds = args.rounds or (3 if args.against and not args.smoke else 1)
-    if any(each.name.startswith("https-") for each in scenarios):
+    if any(each.name.startswith(("https-", "ordinary-")) for each in scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--minio"], check=True)
     if args.against and not is_of_headline(scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--tiered"], check=True)

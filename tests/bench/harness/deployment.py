@@ -13,6 +13,7 @@ from minio import MinIO
 from . import clients, subjects
 from .accounting import Span
 from .runner import Bench, check_no_panic
+from .tls import Tls
 
 PARTITIONS = 6
 LIMIT_S = 300
@@ -24,6 +25,7 @@ class Deployment:
     brokers: list[Any]
     store: MinIO | None
     """None if the topics are untiered."""
+    tls: Tls | None = None
 
     @property
     def first(self) -> Any:
@@ -40,9 +42,9 @@ class Deployment:
         """Counts all that the store has accepted: segments, manifests and the export."""
         return self.metric("strandline_store_bytes_total", op="put")
 
-    def measured(self, name: str) -> AbstractContextManager[Span]:
+    def measured(self, name: str, is_primed: bool = True) -> AbstractContextManager[Span]:
         helpers = [self.store.process.pid] if self.store and self.store.process else []
-        return self.bench.measured(self.first, name, helpers, self.brokers[1:])
+        return self.bench.measured(self.first, name, helpers, self.brokers[1:], is_primed)
 
     def create(self, name: str) -> str:
         """Returns the name of a new topic. A tiered one has no settings of its own."""
@@ -50,8 +52,17 @@ class Deployment:
         (clients.create if self.store else clients.create_hot)(self, topic, PARTITIONS, len(self.brokers))
         return topic
 
+    def await_partitions(self, topic: str, count: int) -> None:
+        """Waits until every broker knows the partitions, and all their replicas are in sync."""
+
+        def is_known(broker: Any) -> bool:
+            found = [each for (name, _), each in wire.partitions(broker.bootstrap).items() if name == topic]
+            return len(found) == count and all(len(each.isr) == len(self.brokers) for each in found)
+
+        wait_until(lambda: all(map(is_known, self.brokers)), f"{count} partitions of {topic}", LIMIT_S, 0.2)
+
     def cut(self) -> None:
-        done = AdminCommands(self).run("cut")
+        done = AdminCommands(self).run("cut", *(("--command-config", self.tls.client_file) if self.tls else ()))
         require(done.returncode == 0, f"strandline cut: {done.stdout}{done.stderr}")
 
     def upload(self, topic: str) -> None:
@@ -78,18 +89,20 @@ def https_store(bench: Bench, launcher: tuple[str, ...] = ()) -> Iterator[MinIO]
 
 
 @contextmanager
-def deployed(bench: Bench, kind: str, store: MinIO | None = None, is_replicated: bool = False) -> Iterator[Deployment]:
-    """Starts three brokers, or prepares one that the caller starts."""
+def deployed(
+    bench: Bench, kind: str, store: MinIO | None = None, is_replicated: bool = False, tls: Tls | None = None
+) -> Iterator[Deployment]:
+    """Starts three brokers, or prepares one that the caller starts. Only three can have TLS."""
     settings, env = (store.settings(), store.environment()) if store else ({}, {})
     with ExitStack() as stack:
         if is_replicated:
-            cluster = stack.enter_context(subjects.ThreeBrokers(kind, bench.folder / f"three-{kind}", settings, env))
+            cluster = stack.enter_context(subjects.ThreeBrokers(kind, bench.folder / f"three-{kind}", settings, env, tls))
             brokers = list(cluster.brokers.values())
         else:
             brokers = [subjects.make(kind, bench.folder, settings, env)]
             stack.callback(subjects.discard, brokers[0])
             # A clean stop would spend time on a flush and a final cut.
             stack.callback(brokers[0].kill)
-        yield Deployment(bench, brokers, store)
+        yield Deployment(bench, brokers, store, tls)
         for broker in brokers:
             check_no_panic(broker)

@@ -2,6 +2,21 @@
 
 # name → (label, number format), in table order
 METRICS = {
+    "cores": ("cores of all brokers, without compiler threads", "{:.4f}"),
+    "acknowledged_p50_ms": ("until the acknowledgement, ms: p50", "{:.1f}"),
+    "acknowledged_p99_ms": ("… p99", "{:.1f}"),
+    "delivered_p50_ms": ("from producer to consumer, ms: p50", "{:.1f}"),
+    "delivered_p99_ms": ("… p99", "{:.1f}"),
+    "cpu_us_per_batch": ("brokers' CPU per batch, µs", "{:.0f}"),
+    "switches_per_batch": ("brokers' context switches per batch", "{:.1f}"),
+    "switches_per_s": ("brokers' context switches per second", "{:.0f}"),
+    "sent_mb_per_s": ("acknowledged MB/s", "{:.3f}"),
+    "batches_per_s": ("batches/s", "{:.0f}"),
+    "records_per_batch": ("records per batch", "{:.2f}"),
+    "batch_bytes": ("mean batch in the log, bytes", "{:.0f}"),
+    "cuts": ("cuts", "{:.0f}"),
+    "compiler_cores": ("cores of the brokers' compiler threads", "{:.3f}"),
+    "clients_cores": ("cores of the clients", "{:.3f}"),
     "records_per_s": ("records/s", "{:.0f}"),
     "mb_per_s": ("MB/s", "{:.0f}"),
     "cpu_s_per_gb": ("broker CPU s/GB", "{:.3f}"),

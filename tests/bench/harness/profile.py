@@ -14,19 +14,19 @@ RESPONSE_TIMEOUT_S = 30
 
 
 class Sampling:
-    """Runs perf record on one process. Writes FOLDER/NAME.perf and the text report FOLDER/NAME.txt."""
+    """Runs perf record on some processes. Writes FOLDER/NAME.perf, and FOLDER/NAME.txt with reports by thread and by symbol."""
 
-    def __init__(self, folder, name, pid):
+    def __init__(self, folder, name, pids):
         folder.mkdir(parents=True, exist_ok=True)
         self.data, self.text = folder / f"{name}.perf", folder / f"{name}.txt"
         self.stack = contextlib.ExitStack()
         try:
-            self._begin(pid)
+            self._begin(pids)
         except BaseException:
             self.stack.close()
             raise
 
-    def _begin(self, pid):
+    def _begin(self, pids):
         place = Path(self.stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-perf-")))
         commands, responses = place / "orders", place / "answers"
         handles = []
@@ -37,7 +37,7 @@ class Sampling:
             self.stack.callback(os.close, handles[-1])
         self.commands, self.responses = handles
         # The software clock also works in VMs without hardware counters. Sampling starts with the "enable" command.
-        self.process = subprocess.Popen(["perf", "record", "-q", "-e", "cpu-clock", "-F", "997", "-g", "-p", str(pid), "-o", str(self.data),
+        self.process = subprocess.Popen(["perf", "record", "-q", "-e", "cpu-clock", "-F", "997", "-g", "-p", ",".join(map(str, pids)), "-o", str(self.data),
                                          "--delay=-1", f"--control=fifo:{commands},{responses}"],
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.stack.callback(self._end_perf)
@@ -69,5 +69,6 @@ class Sampling:
 
     def _report(self):
         with open(self.text, "w") as out:
-            subprocess.run(["perf", "report", "--stdio", "-i", str(self.data), "-g", "none", "--no-children", "--percent-limit", "0.3",
-                            "--sort", "symbol"], stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.DEVNULL, timeout=300)
+            for key in ("comm", "symbol"):
+                subprocess.run(["perf", "report", "--stdio", "-i", str(self.data), "-g", "none", "--no-children", "--percent-limit", "0.3",
+                                "--sort", key], stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.DEVNULL, timeout=300)

@@ -34,13 +34,14 @@ class Bench:
         return f"{name}-{self.topics}"
 
     @contextlib.contextmanager
-    def measured(self, broker, name=None, helpers=(), others=()):
-        """Measures the resource use of a broker and the `others` of its cluster. Also profiles the broker if --perf is set and `name` is given."""
-        if self.prime_mib:
+    def measured(self, broker, name=None, helpers=(), others=(), is_primed=True):
+        """Measures the resource use of a broker and the `others` of its cluster. Also profiles them if --perf is set and `name` is given."""
+        if self.prime_mib and is_primed:
             prime(self.prime_mib)
         wanted = self.profiles and name and broker.kind == "strandline"
-        with profile.Sampling(self.profiles, name, broker.process.pid) if wanted else contextlib.nullcontext():
-            with accounting.measured(broker.process.pid, helpers, [each.process.pid for each in others]) as span:
+        other_pids = [each.process.pid for each in others]
+        with profile.Sampling(self.profiles, name, [broker.process.pid, *other_pids]) if wanted else contextlib.nullcontext():
+            with accounting.measured(broker.process.pid, helpers, other_pids) as span:
                 yield span
 
     def warm(self, broker):
@@ -58,9 +59,11 @@ class Bench:
                 self._floor(number)
             for kind in self.kinds:
                 mine = [each for each in scenarios if kind in each.subjects]
-                self._shared(number, kind, [each for each in mine if each.shares_broker])
+                self._shared(number, kind, warm_broker, [each for each in mine if each.shares_broker])
+                for setup in dict.fromkeys(each.shared_setup for each in mine if each.shared_setup):
+                    self._shared(number, kind, setup, [each for each in mine if each.shared_setup is setup])
                 for each in mine:
-                    if not each.shares_broker:
+                    if not each.shares_broker and not each.shared_setup:
                         self._one(number, kind, each, kind)
 
     def _floor(self, number):
@@ -68,34 +71,18 @@ class Bench:
         for mode, metrics in floor.run(self.folder, self.sizes.floor).items():
             self.results.append({"round": number, "subject": "floor", "scenario": mode, "metrics": metrics})
 
-    def _shared(self, number, kind, scenarios):
-        """Runs the scenarios that share a broker. Replaces the broker if a scenario fails."""
-        broker = None
+    def _shared(self, number, kind, setup, scenarios):
+        """Runs the scenarios that share a setup. Repeats the setup after a scenario has failed."""
+        waiting = list(scenarios)
         try:
-            for each in scenarios:
-                if broker is None:
-                    broker = self._warm_broker(number, kind)
-                if broker is None:
-                    return
-                if not self._one(number, kind, each, broker):
-                    subjects.discard(broker)
-                    broker = None
-        finally:
-            if broker is not None:
-                subjects.discard(broker)
-
-    def _warm_broker(self, number, kind):
-        """Starts a broker and warms it."""
-        say(f"round {number + 1}: {kind}, warmed with {self.sizes.warm / 1e6:.0f} MB")
-        broker = subjects.make(kind, self.folder)
-        try:
-            broker.start()
-            self.warm(broker)
-            return broker
+            while waiting:
+                started = time.monotonic()
+                with setup(self, kind) as target:
+                    say(f"round {number + 1}: {kind} {setup.__name__} is ready [{time.monotonic() - started:.1f} s]")
+                    while waiting and self._one(number, kind, waiting.pop(0), target):
+                        pass
         except (Exception, SystemExit) as error:
-            self._failed(number, kind, "warm", error, broker)
-            subjects.discard(broker)
-            return None
+            self._failed(number, kind, setup.__name__, error, None)
 
     def _one(self, number, kind, scenario, target):
         started = time.monotonic()
@@ -117,6 +104,20 @@ class Bench:
         self.failures.append({"round": number, "subject": kind, "scenario": name, "error": text})
 
 
+@contextlib.contextmanager
+def warm_broker(bench, kind):
+    broker = subjects.make(kind, bench.folder)
+    try:
+        broker.start()
+        bench.warm(broker)
+        yield broker
+    except Exception:
+        say(broker.log_tail(12))
+        raise
+    finally:
+        subjects.discard(broker)
+
+
 def prime(mib):
     """Touches free memory, so that a VM's host maps the pages before the measurement starts (see load/prime.c)."""
     done = subprocess.run([str(TOOLS / "bin/bench-prime"), str(mib)], capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL)
@@ -130,7 +131,8 @@ def check_no_panic(target):
 
 
 def short(metrics):
-    shown = {"mb_per_s": "{:.0f} MB/s", "cpu_s_per_gb": "{:.3f} CPU s/GB", "of_loop": "{:.2f} of the plain loop", "ready_s": "ready {:.3f} s",
+    shown = {"cores": "{:.4f} cores", "delivered_p99_ms": "p99 to the consumer {:.1f} ms",
+             "mb_per_s": "{:.0f} MB/s", "cpu_s_per_gb": "{:.3f} CPU s/GB", "of_loop": "{:.2f} of the plain loop", "ready_s": "ready {:.3f} s",
              "first_ack_s": "first record {:.3f} s", "idle_mib": "{:.1f} MiB", "p99_ms": "p99 {:.2f} ms", "kib_per_partition": "{:.2f} KiB per partition", "peak_mib": "peak {:.0f} MiB",
              "no_store_p99_ms": "p99 without the store {:.2f} ms", "lz4_cpu_s_per_gb": "lz4 {:.3f} CPU s/GB", "zstd_cpu_s_per_gb": "zstd {:.3f} CPU s/GB"}
     return ", ".join(form.format(metrics[name]) for name, form in shown.items() if name in metrics)

@@ -3,14 +3,15 @@
 import os
 import shutil
 
+import wire
 from broker import TOOLS, end_quietly, free_ports
 from cluster import Cluster
 from kafka_peer import Kafka
 from strandline import Strandline, binary
 
-# The JVM options of Kafka's start script, including its 1 GiB heap.
+# The JVM options of Kafka's start script, including its 1 GiB heap. The last one keeps the compiler threads alive, so that their time can be read.
 KAFKA_JVM = ("-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
-             "-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true")
+             "-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true -XX:-UseDynamicNumberOfCompilerThreads")
 # The settings of Kafka's sample server.properties, plus two that remove a deleted topic's files quickly. By default the deletion task first
 # runs after 30 s, so the files' pages would affect the next scenario.
 KAFKA_SETTINGS = {"num.network.threads": "3", "num.io.threads": "8", "socket.send.buffer.bytes": "102400",
@@ -42,6 +43,10 @@ class KafkaSubject(Kafka):
     def __init__(self, settings=None, env=None, data_dir=None):
         super().__init__({**KAFKA_SETTINGS, **(settings or {})}, env, data_dir)
 
+    def ready(self):
+        """The base class asks without TLS. Only a new cluster has TLS here, and it has no partitions to wait for."""
+        return bool(wire.api_versions(self.bootstrap)) if self.bootstrap in wire.TLS else super().ready()
+
 
 class TieredKafkaSubject(KafkaSubject):
     """Kafka with the plug-in from its tests that tiers to a directory. See tests/kafka/pom.xml for its version."""
@@ -52,7 +57,7 @@ class TieredKafkaSubject(KafkaSubject):
 class ThreeBrokers(Cluster):
     """A cluster of three Strandline or three Kafka brokers. Each broker is a quorum voter and has a replica of every topic."""
 
-    def __init__(self, kind, folder, shared=None, env=None):
+    def __init__(self, kind, folder, shared=None, env=None, tls=None):
         shutil.rmtree(folder, ignore_errors=True)
         self.bucket, self.brokers = folder, {}
         ports = free_ports(9)
@@ -64,13 +69,19 @@ class ThreeBrokers(Cluster):
                              "strandline.store.url": f"file://{folder}/bucket"}
             else:
                 settings |= KAFKA_IN_A_CLUSTER
+            if tls:
+                settings |= tls.broker_settings(port, controller)
+                wire.TLS[f"127.0.0.1:{port}"] = tls.context
             broker = SUBJECTS[kind]({**settings, **(shared or {})}, {"KAFKA_CLUSTER_ID": "c3RyYW5kbGluZS1iZW5jaA", **(env or {})}, folder / str(node))
             broker.port, broker.second_port = port, second if kind == "strandline" else controller
             self.brokers[node] = broker
+        if tls:
+            tls.write_client_file(self.bootstrap)
 
     def close(self):
         super().close()
         for broker in self.brokers.values():
+            wire.TLS.pop(broker.bootstrap, None)
             broker.log_path.unlink(missing_ok=True)
 
 

@@ -12,6 +12,7 @@ class Scenario:
     shares_broker: bool = True                   # if true, runs on a warmed-up broker shared with other scenarios of the round
     subjects: tuple = ("strandline", "kafka")
     by_default: bool = True                      # if false, runs only with --all or when selected by name
+    shared_setup: Callable | None = None         # (bench, kind) -> a context; scenarios with the same one share its value as their second argument
 
 
 def hot_metrics(span, found, records_bytes=None):

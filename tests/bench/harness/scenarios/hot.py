@@ -1,10 +1,11 @@
 """Measures produce and fetch throughput on a warm broker."""
 
-import struct
+from itertools import islice
 
 from broker import log_bytes
 
 from .. import clients
+from ..batches import batches_of
 from .base import Scenario, hot_metrics
 
 
@@ -16,18 +17,8 @@ PACE = 200_000_000
 
 def mean_batch_bytes(broker, topic, most=20_000):
     """Returns the mean batch size in the log. The cost per record depends heavily on it."""
-    batches = total = 0
-    for files in broker.log_files(topic).values():
-        for path in files:
-            with open(path, "rb") as log:
-                while batches < most and len(head := log.read(12)) == 12:
-                    length = struct.unpack(">i", head[8:])[0]
-                    # The rest of the file is preallocated space.
-                    if length <= 0:
-                        break
-                    log.seek(length, 1)
-                    batches, total = batches + 1, total + 12 + length
-    return total / batches if batches else 0.0
+    sizes = [batch.size for batch in islice(batches_of(broker, topic), most)]
+    return sum(sizes) / len(sizes) if sizes else 0.0
 
 
 def tail_bytes(broker):
