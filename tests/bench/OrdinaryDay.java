@@ -203,10 +203,9 @@ public class OrdinaryDay {
                 producers.add(new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer()));
             await("the groups to form", () -> groups.stream().allMatch(Group::isReady));
             // This keeps one-time costs out of the measurement: connections, files and the state of new producers.
-            for (var producer : producers) {
+            for (var producer : producers)
                 for (int partition = 0; partition < topic.partitions; partition++) sendOne(producer, partition, System.nanoTime());
-                producer.flush();
-            }
+            producers.forEach(KafkaProducer::flush);
             awaitDelivery();
         }
 

@@ -48,7 +48,7 @@ class Span:
 
     def __init__(self, pid, helpers=(), others=()):
         self.pids, self.helpers = (pid, *others), tuple(helpers)
-        self.cpu_s = self.system_s = self.seconds = self.helpers_cpu_s = self.machine_s = 0.0
+        self.cpu_s = self.system_s = self.seconds = self.helpers_cpu_s = self.machine_s = self.compiler_cpu_s = 0.0
         self.peak_bytes = self.written_bytes = self.read_bytes = 0
 
     def _now(self):
@@ -69,9 +69,14 @@ class Span:
         self.peak_bytes = sum(memory_bytes(pid, "VmHWM") for pid in self.pids)
         return self
 
+    def exclude_compilers(self, cpu_s):
+        """Moves the time of a JVM's compiler threads out of `cpu_s`."""
+        self.cpu_s -= cpu_s
+        self.compiler_cpu_s = cpu_s
+
     def foreign_share(self, client_cpu_s=0.0):
         """Returns the share of the machine's CPU time that unrelated processes used."""
-        foreign = self.machine_s - self.cpu_s - self.helpers_cpu_s - client_cpu_s
+        foreign = self.machine_s - self.cpu_s - self.compiler_cpu_s - self.helpers_cpu_s - client_cpu_s
         return max(0.0, foreign / (self.seconds * os.cpu_count())) if self.seconds else 0.0
 
 

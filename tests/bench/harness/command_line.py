@@ -14,24 +14,30 @@ from . import accounting, headline, history, machine, report, runner, subjects, 
 from .scenarios import SCENARIOS, chosen
 from .sizes import FULL, SMOKE
 
+# The prefixes of the scenarios that need MinIO, and of those that need no Kafka with tiered storage.
+WITH_MINIO = ("ordinary-", "bulk-", "https-")
+WITH_PLAIN_KAFKA = (*WITH_MINIO, "untiered-")
+
 
 def options(words):
     parser = argparse.ArgumentParser(prog="cargo xtask bench", description=__doc__.splitlines()[0], formatter_class=argparse.RawTextHelpFormatter,
                                      epilog="scenarios:\n" + "\n".join(f"{' ' if each.by_default else '+'} {each.name:<23} {each.what}" for each in SCENARIOS.values())
                                      + "\n\n+: runs only with --all or when selected by name")
     parser.add_argument("scenarios", nargs="*", metavar="scenario", help="scenario names or prefixes (default: all without a +)")
-    parser.add_argument("--all", action="store_true", help="run every scenario; a round takes about half an hour with --against kafka")
-    parser.add_argument("--headline", action="store_true", help="measure the README's table: the https and untiered scenarios, against Kafka")
+    parser.add_argument("--all", action="store_true", help="run every scenario; a round takes about 45 minutes with --against kafka")
+    parser.add_argument("--headline", action="store_true", help="measure the README's table against Kafka: the ordinary and bulk scenarios, and https-replay")
     parser.add_argument("--against", choices=("kafka",), help="also measure Apache Kafka, in alternating runs")
     parser.add_argument("--rounds", type=int, help="runs per broker (default: 1, or 3 with --against)")
-    parser.add_argument("--smoke", action="store_true", help="run every scenario with tiny sizes to check that it works; takes about two minutes")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write all results and the summary to this file")
-    parser.add_argument("--record", action="store_true", help="replace the run in docs/benchmarks/runs/ with this one; use it with --headline or --all --against kafka")
+    parser.add_argument("--smoke", action="store_true", help="run every scenario with tiny sizes to check that it works; takes about three minutes")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="write all results and the summary to this file, after each round")
+    parser.add_argument("--record", action="store_true", help="replace the run in docs/benchmarks/runs/ with this one, after each round;\n"
+                        "use it with --headline or --all --against kafka")
     parser.add_argument("--dir", type=Path, default=ROOT / "target", help="directory for broker data, on the device to measure (default: target/)")
     parser.add_argument("--warm-mb", type=int, help="MB of warm-up traffic for each new broker (default: 1000)")
     parser.add_argument("--hot-mb", type=int, help="MB moved in one hot measurement (default: 1000)")
     parser.add_argument("--cold-mb", type=int, help="MB tiered and replayed (default: 1200)")
-    parser.add_argument("--day-seconds", type=int, help="the measured time of the ordinary day (default: 30); only a multiple of 30 has its share of cuts")
+    parser.add_argument("--day-seconds", type=int, help="Strandline's measured time on the ordinary day, and twice Kafka's (default: 30);\n"
+                        "only a multiple of 30 has its share of cuts")
     parser.add_argument("--keep-pages", action="store_true", help="cold replay: leave the store's files in the page cache")
     parser.add_argument("--prime-mib", type=int, help="free memory to touch before each measurement (3000 where the kernel\n"
                         "gives free memory back to a host, else 0; see docs/benchmarks/README.md)")
@@ -47,14 +53,8 @@ def options(words):
     return args
 
 
-def is_of_headline(scenarios):
-    return all(each.name.startswith(tuple(headline.SCENARIOS)) for each in scenarios)
-
-
-def sizes_of(args, scenarios):
+def sizes_of(args):
     sizes = SMOKE if args.smoke else FULL
-    if is_of_headline(scenarios) and not args.smoke:
-        sizes = replace(sizes, latency_s=headline.LATENCY_S)
     if args.day_seconds:
         sizes = replace(sizes, day_s=args.day_seconds)
     given = {"warm": args.warm_mb, "hot": args.hot_mb, "cold": args.cold_mb}
@@ -84,38 +84,42 @@ def without_paths(words):
     return kept
 
 
-def document_of(args, bench, words, folder):
+def description_of(bench, words):
+    """Describes a run before it starts, because recording it changes the checkout."""
     return {"when": datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%MZ"), "commit": machine.commit(),
-            "command": " ".join(["cargo xtask bench", *without_paths(words)]), "machine": machine.describe(folder), "versions": subjects.versions(),
-            "sizes": asdict(bench.sizes), "rounds": bench.rounds, "prime_mib": bench.prime_mib,
-            "summary": summary.summarize(bench.results), "runs": bench.results,
-            "failures": bench.failures}
+            "command": " ".join(["cargo xtask bench", *without_paths(words)]), "machine": machine.describe(bench.folder),
+            "versions": subjects.versions(), "sizes": asdict(bench.sizes), "prime_mib": bench.prime_mib}
+
+
+def save(args, bench, description):
+    """Writes the results of the rounds so far, if the options ask for that."""
+    document = {**description, "rounds": bench.finished_rounds, "summary": summary.summarize(bench.results), "runs": bench.results,
+                "failures": bench.failures}
+    if args.json:
+        args.json.write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n")
+    if args.record:
+        runner.say(f"recorded in {history.record(document, report.render(bench), 'headline' if args.headline else 'current')}")
 
 
 def main(words=None):
     args = options(words)
     scenarios = chosen(args.scenarios, args.all or args.smoke)
     if args.all and args.record:  # the headline has its own report
-        scenarios = [each for each in scenarios if not is_of_headline([each])]
-    sizes = sizes_of(args, scenarios)
+        scenarios = [each for each in scenarios if each.name not in headline.SCENARIOS]
+    sizes = sizes_of(args)
     accounting.limit_run(args.limit or (480 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
     rounds = args.rounds or (3 if args.against and not args.smoke else 1)
-    if any(each.name.startswith(("https-", "ordinary-")) for each in scenarios):
+    if any(each.name.startswith(WITH_MINIO) for each in scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--minio"], check=True)
-    if args.against and not is_of_headline(scenarios):
+    if args.against and not all(each.name.startswith(WITH_PLAIN_KAFKA) for each in scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--tiered"], check=True)
     subjects.StrandlineSubject.overrides = dict(each.split("=", 1) for each in args.set)
     with runner.working_folder(args.dir) as folder:
         bench = runner.Bench(folder, sizes, rounds, kinds, args.keep_pages, args.perf, prime_mib_of(args), args.late)
-        bench.run(scenarios)
-        document = document_of(args, bench, words or sys.argv[1:], folder)
-    text = report.render(bench, args.headline)
-    print("\n" + text, flush=True)
-    if args.json:
-        args.json.write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n")
-    if args.record:
-        print(f"\nrecorded in {history.record(document, text, 'headline' if args.headline else 'current')}")
+        description = description_of(bench, words or sys.argv[1:])
+        bench.run(scenarios, lambda: save(args, bench, description))
+    print("\n" + report.render(bench), flush=True)
     implausible = summary.implausible(bench.results, args.smoke)
     for line in implausible:
         print(f"IMPLAUSIBLE: {line}")

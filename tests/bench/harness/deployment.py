@@ -1,7 +1,7 @@
 """One or three brokers with their default settings, whose topics are either untiered or tiered to MinIO over HTTPS."""
 
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,7 +10,7 @@ from admin_commands import AdminCommands
 from checks import require, wait_until
 from minio import MinIO
 
-from . import clients, subjects
+from . import clients, subjects, threads
 from .accounting import Span
 from .runner import Bench, check_no_panic
 from .tls import Tls
@@ -35,6 +35,10 @@ class Deployment:
     def bootstrap(self) -> str:
         return ",".join(broker.bootstrap for broker in self.brokers)
 
+    @property
+    def pids(self) -> list[int]:
+        return [broker.process.pid for broker in self.brokers]
+
     def metric(self, name: str, **labels: str) -> float:
         return float(sum(broker.metric(name, **labels) or 0 for broker in self.brokers))
 
@@ -42,9 +46,16 @@ class Deployment:
         """Counts all that the store has accepted: segments, manifests and the export."""
         return self.metric("strandline_store_bytes_total", op="put")
 
-    def measured(self, name: str, is_primed: bool = True) -> AbstractContextManager[Span]:
+    @contextmanager
+    def measured(self, name: str, is_primed: bool = True) -> Iterator[Span]:
+        """Leaves out Kafka's compiler threads, which have little to do in a broker that has run for hours."""
         helpers = [self.store.process.pid] if self.store and self.store.process else []
-        return self.bench.measured(self.first, name, helpers, self.brokers[1:], is_primed)
+        with self.bench.measured(self.first, name, helpers, self.brokers[1:], is_primed) as span:
+            before_s = threads.compiler_cpu_s(self.pids)
+            yield span
+            after_s = threads.compiler_cpu_s(self.pids)
+        require(after_s or self.first.kind == "strandline", "found no compiler thread in Kafka's JVM")
+        span.exclude_compilers(after_s - before_s)
 
     def create(self, name: str) -> str:
         """Returns the name of a new topic. A tiered one has no settings of its own."""
@@ -81,10 +92,8 @@ class Deployment:
 
 
 @contextmanager
-def https_store(bench: Bench, launcher: tuple[str, ...] = ()) -> Iterator[MinIO]:
-    store = MinIO(bench.folder.absolute() / "minio")
-    store.launcher = launcher
-    with store:
+def https_store(bench: Bench) -> Iterator[MinIO]:
+    with MinIO(bench.folder.absolute() / "minio") as store:
         yield store
 
 

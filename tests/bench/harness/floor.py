@@ -16,13 +16,16 @@ MODES = {
 
 
 def run(folder, total):
-    """Runs every mode with 128 KiB buffers and returns {mode: metrics}."""
-    found = {}
-    for name, (mode, *more) in MODES.items():
-        file = [] if mode == "memory" else ["--file", str(folder / "floor")]
-        done = subprocess.run([str(TOOLS / "bin/bench-floor"), mode, "--bytes", str(total), "--piece", str(128 << 10), *file, *more],
-                              capture_output=True, text=True, timeout=150, stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
-        if done.returncode:
-            raise Failed(f"floor {mode}: {done.stderr.strip()}")
-        found[name] = json.loads(done.stdout)
-    return found
+    """Runs every mode and returns {mode: metrics}."""
+    return {name: measure(name, folder, total) for name in MODES}
+
+
+def measure(name, folder, total):
+    """Runs one mode with 128 KiB buffers and returns its metrics."""
+    mode, *more = MODES[name]
+    file = [] if mode == "memory" else ["--file", str(folder / "floor")]
+    done = subprocess.run([str(TOOLS / "bin/bench-floor"), mode, "--bytes", str(total), "--piece", str(128 << 10), *file, *more],
+                          capture_output=True, text=True, timeout=150, stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
+    if done.returncode:
+        raise Failed(f"floor {mode}: {done.stderr.strip()}")
+    return json.loads(done.stdout)

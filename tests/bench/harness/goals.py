@@ -29,18 +29,27 @@ def _hot(scenario, cpu, speed=None, floor=None):
     return found
 
 
-HTTPS_PRODUCE = Goal("https-produce", "cpu_s_per_gb", "≤", 1.0, "kafka:untiered-single")
-HTTPS_REPLAY = Goal("https-replay", "cpu_of_gets", "≤", 1.3)
+# The first goal of a scenario gives the ratio in the README's table.
+HEADLINE_GOALS = (
+    Goal("ordinary-100p", "cores", "≤", 0.3, "kafka"),
+    Goal("ordinary-100p", "delivered_p99_ms", "≤", 1, "kafka"),
+    Goal("ordinary-1000p", "cores", "≤", 0.15, "kafka"),
+    Goal("ordinary-1000p", "delivered_p99_ms", "≤", 1, "kafka"),
+    Goal("ordinary-idle", "cores", "≤", 0.15, "kafka"),
+    *_hot("bulk-produce", 0.5),
+    *_hot("bulk-catch-up", 0.4, 1),
+    Goal("bulk-latency", "p99_ms", "≤", 0.8, "kafka"),
+    Goal("https-replay", "cpu_of_gets_and_send", "≤", 1.2),
+)
 HTTPS_COMPRESSED = {codec: Goal("https-compressed", f"{codec}_cpu_s_per_gb", "≤", 0.4, "kafka") for codec in ("lz4", "zstd")}
-HTTPS_LATENCY = Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka")
-HTTPS_LATENCY_NO_STORE = Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka", "no_store_p99_ms")
 
 GOALS = (
-    HTTPS_PRODUCE,
-    HTTPS_REPLAY,
+    *HEADLINE_GOALS,
+    Goal("https-produce", "cpu_s_per_gb", "≤", 1.0, "kafka:untiered-single"),
+    Goal("https-replay", "cpu_of_gets", "≤", 1.3),
     *HTTPS_COMPRESSED.values(),
-    HTTPS_LATENCY,
-    HTTPS_LATENCY_NO_STORE,
+    Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka"),
+    Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka", "no_store_p99_ms"),
     *_hot("produce-6p", 0.35, 1.5, ("receive", 1.8)),
     Goal("produce-6p", "written_per_byte", "≤", 1.02),
     Goal("produce-6p", "peak_without_tail_mib", "≤", 0.125, "kafka"),

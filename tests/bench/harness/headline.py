@@ -1,121 +1,83 @@
-"""Formats the README's table, and the ratios of the speed goals over HTTPS."""
+"""The scenarios of `--headline`, and the README's table of their figures."""
 
-import json
+from dataclasses import dataclass
 from typing import Any
 
-from . import history, summary
-from .goals import HTTPS_COMPRESSED, HTTPS_LATENCY, HTTPS_PRODUCE, HTTPS_REPLAY
+from . import summary
+from .goals import HEADLINE_GOALS, Goal
 
 Results = list[dict[str, Any]]
 Figures = dict[str, float]
 
-SCENARIOS = ["https-", "untiered-"]
-# Shorter than in other runs, because each round measures the latency four times.
-LATENCY_S = 9
-COST = "{mb_per_s:.0f}, {cpu_s_per_gb:.2f}"
-UPLOAD = "… until all is in the bucket: MB/s, uploaded ÷ produced bytes", "{to_bucket_mb_per_s:.0f}, {uploaded_per_byte:.2f}"
-ADD_KAFKA = "For the ratio, add `--against kafka`."
-SINGLE = "https-produce", "untiered-single"
-LATENCY = "{p99_ms:.0f}, {load_mb_per_s:.0f}"
+
+@dataclass(frozen=True)
+class Row:
+    scenario: str
+    label: str
+    cell: str
+    """The format of a broker's figures."""
+    baseline: str = ""
+    """The format of Strandline's figures that stand in for Kafka's."""
+
+
+CORES = "{cores:.3f} cores"
+DAY = CORES + "; {acknowledged_p50_ms:.0f} · {acknowledged_p99_ms:.0f} ms; {delivered_p50_ms:.0f} · {delivered_p99_ms:.0f} ms"
+COST = "{cpu_s_per_gb:.2f} CPU s/GB"
+ROWS = (
+    Row("ordinary-100p", "the ordinary day, 100 partitions", DAY),
+    Row("ordinary-1000p", "the same, 1,000 partitions", DAY),
+    Row("ordinary-idle", "the same, idle", CORES),
+    Row("bulk-produce", "bulk produce to one broker, until all is in the bucket", COST),
+    Row("bulk-catch-up", "catch-up from the page cache", COST + " at {mb_per_s:.0f} MB/s"),
+    Row(
+        "bulk-latency",
+        "p99 of a small producer, with the same bulk load on both",
+        "{p99_ms:.1f} ms beside {load_mb_per_s:.0f} MB/s",
+    ),
+    Row(
+        "https-replay",
+        "replay from the bucket",
+        COST,
+        "plain GETs and sending: {gets_cpu_s_per_gb:.2f} + {send_cpu_s_per_gb:.2f}",
+    ),
+)
+SCENARIOS = [row.scenario for row in ROWS]
+LEGEND = (
+    "A ratio compares the first figures. "
+    "The ordinary day's latencies are p50 · p99: first until the acknowledgement, then from producer to consumer."
+)
+# What the goals after a row's first one are about.
+CONDITIONS = {"delivered_p99_ms": "p99 to the consumer", "mb_per_s": "speed"}
 
 
 def table(results: Results) -> list[str]:
-    def cells(tiered: str, untiered: str = "") -> list[Figures]:
-        return [medians(results, *each) for each in (("strandline", tiered), ("strandline", untiered), ("kafka", untiered))]
-
-    def compressed(codec: str) -> list[Figures]:
-        ours, kafka = (medians(results, each, HTTPS_COMPRESSED[codec].scenario, f"{codec}_") for each in ("strandline", "kafka"))
-        return [ours, {}, kafka]
-
-    single, catch_up = cells(*SINGLE), "{catch_up_mb_per_s:.0f}, {catch_up_cpu_s_per_gb:.2f}"
-    replicated = cells("https-replicated", "untiered-replicated")
-    mixed, (no_store, same_store) = cells(HTTPS_LATENCY.scenario, SINGLE[1]), kafka_latencies(results)
-    # The label, the format of a cell, and the figures of each column.
-    rows = (
-        ("produce to one broker: acknowledged MB/s, broker CPU s/GB with any upload", COST, single),
-        (*UPLOAD, cells("https-produce")),
-        ("produce to three replicas: acknowledged MB/s, CPU s/GB with any upload", COST, replicated),
-        (*UPLOAD, cells("https-replicated")),
-        *(
-            (f"produce JSON lines in {each}: MB/s, CPU s/GB before the upload", COST, compressed(each))
-            for each in HTTPS_COMPRESSED
-        ),
-        ("catch up from one broker's page cache: MB/s, CPU s/GB", catch_up, single),
-        ("replay from the bucket: MB/s, CPU s/GB", COST, cells("https-replay")),
-        ("p99 produce latency beside a load: ms, the load's MB/s", LATENCY, [*mixed[:2], no_store]),
-        ("… with Strandline's uploads to the store in both runs", LATENCY, [mixed[0], {}, same_store] if same_store else []),
-        ("startup time in seconds, idle memory in MiB", "{first_ready_s:.2f}, {idle_mib:.0f}", single),
-    )
-    lines = ["| workload | Strandline | Strandline, local topics | Kafka, local topics |", "|---|---|---|---|"]
-    for label, form, columns in rows:
-        if any(columns):
-            lines.append(f"| {label} | " + " | ".join(form.format(**each) if each else "–" for each in columns) + " |")
-    return lines
+    """Has the rows whose scenarios have run, and is empty without any."""
+    lines = [line_of(row, results) for row in ROWS if medians(results, "strandline", row.scenario)]
+    head = ["| work | Strandline | Kafka, local topics | ratio | goal |", "|---|---|---|---|---|"]
+    return [*head, *lines, "", LEGEND] if lines else []
 
 
-def kafka_latencies(results: Results) -> tuple[Figures, Figures]:
-    """Returns Kafka's figures without and with a load on the store. A recorded run may have the first in `untiered-single`."""
-    same_store, single = medians(results, "kafka", HTTPS_LATENCY.scenario), medians(results, "kafka", SINGLE[1])
-    no_store = medians(results, "kafka", HTTPS_LATENCY.scenario, "no_store_")
-    return no_store or (single if "p99_ms" in single else {}), same_store
+def line_of(row: Row, results: Results) -> str:
+    ours, kafka = (medians(results, subject, row.scenario) for subject in ("strandline", "kafka"))
+    theirs = row.cell.format(**kafka) if kafka else row.baseline.format(**ours)
+    first, *conditions = (goal for goal in HEADLINE_GOALS if goal.scenario == row.scenario)
+    ratio = ratio_of(first, results)
+    goals = [verdict(first, results), *(f"{CONDITIONS[goal.metric]} {verdict(goal, results)}" for goal in conditions)]
+    cells = (row.label, row.cell.format(**ours), theirs or "–", "–" if ratio is None else f"{ratio:.2f}", "; ".join(goals))
+    return f"| {' | '.join(cells)} |"
 
 
-def goals(results: Results) -> list[str]:
-    """Returns the lines of each goal whose scenario has run."""
-    lines = []
-    if ours := medians(results, "strandline", HTTPS_PRODUCE.scenario):
-        cpu, kafka, source = ours["cpu_s_per_gb"], medians(results, "kafka", SINGLE[1]), "this run"
-        if not kafka and (recorded := history.FOLDER / "runs/headline.json").exists():
-            kafka, source = medians(json.loads(recorded.read_text())["runs"], "kafka", SINGLE[1]), "the recorded run"
-        line = f"- Produce with its upload: {cpu:.3f} CPU s/GB, and {ours['uploaded_per_byte']:.3f} uploaded bytes per byte."
-        if theirs := kafka.get("cpu_s_per_gb"):
-            line += f" Kafka with local topics in {source}: {theirs:.3f}. {verdict(cpu / theirs, HTTPS_PRODUCE.limit)}"
-        else:
-            line += f" For the ratio, add `{SINGLE[1]} --against kafka`."
-        lines.append(line)
-    if ours := medians(results, "strandline", HTTPS_REPLAY.scenario):
-        costs = f"{ours['cpu_s_per_gb']:.3f} CPU s/GB. Plain GETs: {ours['gets_cpu_s_per_gb']:.3f}"
-        lines.append(f"- Replay: {costs}. {verdict(ours['cpu_of_gets'], HTTPS_REPLAY.limit)}")
-    return lines + compression_goals(results) + latency_goals(results)
+def ratio_of(goal: Goal, results: Results) -> float | None:
+    ratio: float | None = summary.judge(goal, results, summary.spread(results, "strandline", goal.scenario, goal.metric))[0]
+    return ratio
 
 
-def compression_goals(results: Results) -> list[str]:
-    lines = []
-    for codec, goal in HTTPS_COMPRESSED.items():
-        ours, theirs = (medians(results, each, goal.scenario).get(goal.metric) for each in ("strandline", "kafka"))
-        if ours:
-            ratio = f"Kafka: {theirs:.3f}. {verdict(ours / theirs, goal.limit)}" if theirs else ADD_KAFKA
-            lines.append(f"- Produce in {codec}, before the upload: {ours:.3f} CPU s/GB. {ratio}")
-    return lines
+def verdict(goal: Goal, results: Results) -> str:
+    ratio = ratio_of(goal, results)
+    limit = "Kafka's" if goal.limit == 1 else f"{goal.limit:g}"
+    return f"{goal.sign} {limit}" + ("" if ratio is None or goal.met(ratio) else ", missed")
 
 
-def latency_goals(results: Results) -> list[str]:
-    if not (ours := medians(results, "strandline", HTTPS_LATENCY.scenario)):
-        return []
-
-    def compared(kafka: Figures) -> str:
-        return f"{kafka['p99_ms']:.1f} ms. {verdict(ours['p99_ms'] / kafka['p99_ms'], HTTPS_LATENCY.limit)}"
-
-    no_store, same_store = kafka_latencies(results)
-    line = f"- p99 beside a load, with {ours['uploaded_mb']:.0f} MB uploaded: {ours['p99_ms']:.1f} ms."
-    lines = [line if no_store else f"{line} {ADD_KAFKA}"]
-    if no_store:
-        lines.append(f"  - Kafka with local topics without a store: {compared(no_store)}")
-    if same_store:
-        uploader = f"{same_store['uploaded_mb']:.0f} MB done in time, {same_store['uploader_cpu_share']:.1%} of a core to send"
-        lines.append(f"  - Kafka with local topics beside the same uploads ({uploader}): {compared(same_store)}")
-    return lines
-
-
-def verdict(ratio: float, limit: float) -> str:
-    return f"Ratio {ratio:.2f}, goal ≤ {limit:g}: {'met' if ratio <= limit else 'missed'}."
-
-
-def medians(results: Results, subject: str, scenario: str, prefix: str = "") -> Figures:
-    """Returns the metrics whose names begin with `prefix`, without it."""
+def medians(results: Results, subject: str, scenario: str) -> Figures:
     names = {name for each in results if (each["subject"], each["scenario"]) == (subject, scenario) for name in each["metrics"]}
-    return {
-        name.removeprefix(prefix): summary.spread(results, subject, scenario, name)["median"]
-        for name in names
-        if name.startswith(prefix)
-    }
+    return {name: summary.spread(results, subject, scenario, name)["median"] for name in names}

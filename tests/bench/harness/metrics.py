@@ -32,6 +32,8 @@ METRICS = {
     "gets_mb_per_s": ("plain GETs: MB/s", "{:.0f}"),
     "gets_cpu_s_per_gb": ("plain GETs: CPU s/GB", "{:.3f}"),
     "cpu_of_gets": ("broker CPU ÷ CPU of plain GETs", "{:.2f}"),
+    "send_cpu_s_per_gb": ("plain sending: CPU s/GB", "{:.3f}"),
+    "cpu_of_gets_and_send": ("broker CPU ÷ CPU of plain GETs and sending", "{:.2f}"),
     "catch_up_mb_per_s": ("one consumer catches up: MB/s", "{:.0f}"),
     "catch_up_cpu_s_per_gb": ("… broker CPU s/GB", "{:.3f}"),
     "of_loop": ("÷ plain loop of GETs", "{:.2f}"),

@@ -71,4 +71,4 @@ class Sampling:
         with open(self.text, "w") as out:
             for key in ("comm", "symbol"):
                 subprocess.run(["perf", "report", "--stdio", "-i", str(self.data), "-g", "none", "--no-children", "--percent-limit", "0.3",
-                                "--sort", key], stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.DEVNULL, timeout=300)
+                                "--sort", key, "--column-widths", "8,160"], stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.DEVNULL, timeout=300)

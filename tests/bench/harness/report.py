@@ -42,13 +42,13 @@ def table(rows):
 
 
 def method_notes(bench):
-    lines = [f"Medians of {bench.rounds} round(s) (lowest–highest). Brokers take turns, each warmed with up to {bench.sizes.warm / 1e6:.0f} MB in and out."]
+    lines = [f"Medians of {bench.finished_rounds} round(s) (lowest–highest). Brokers take turns, and each is warmed up first."]
     if bench.prime_mib:
         lines.append(f"This machine gives free memory back to a host; {bench.prime_mib} MiB were touched before each measurement.")
     return lines
 
 
-def render(bench, is_headline=False):
+def render(bench):
     """Returns the full report: the floor, one table per scenario, a noise warning and the failures."""
     results, lines = bench.results, method_notes(bench)
     floors = summary.floor_rows(results)
@@ -59,10 +59,8 @@ def render(bench, is_headline=False):
     for scenario in dict.fromkeys(row["scenario"] for row in rows):
         lines += ["", f"**{scenario}**: {SCENARIOS[scenario].what}", ""]
         lines += table([cells for row in rows if row["scenario"] == scenario for cells in row_cells(row)])
-    if is_headline:
-        lines += ["", "**Headline figures**", "", *headline.table(results)]
-    if goals := headline.goals(results):
-        lines += ["", "**Speed goals over HTTPS**", "", *goals]
+    if figures := headline.table(results):
+        lines += ["", "**Headline figures**", "", *figures]
     share = summary.noise(results)
     if share > summary.NOISY_SHARE:
         lines += ["", f"NOISY: other processes used up to {share:.0%} of the machine during a measurement; speed is understated, "

@@ -23,7 +23,7 @@ class Bench:
         self.keep_pages, self.profiles, self.prime_mib = keep_pages, profiles, prime_mib
         self.late_ms = late_ms
         self.results, self.failures = [], []
-        self.topics = 0
+        self.topics = self.finished_rounds = 0
         # The uploads of Strandline's last https-mixed, until Kafka's run repeats them.
         self.upload_schedule = []
 
@@ -53,7 +53,7 @@ class Bench:
 
     # Running the rounds
 
-    def run(self, scenarios):
+    def run(self, scenarios, after_round):
         for number in range(self.rounds):
             if any(each.shares_broker for each in scenarios):
                 self._floor(number)
@@ -65,6 +65,8 @@ class Bench:
                 for each in mine:
                     if not each.shares_broker and not each.shared_setup:
                         self._one(number, kind, each, kind)
+            self.finished_rounds += 1
+            after_round()
 
     def _floor(self, number):
         say(f"round {number + 1}: floor")

@@ -21,13 +21,14 @@ class Sizes:
     latency_s: int = 15            # measured time; the warm-up before it lasts a third as long
     latency_rate: int = 10_000_000
     mixed_rate: int = 200_000_000  # background bytes per second, about half of Kafka's limit on two cores
+    equal_rate: int = 50_000_000   # like `mixed_rate`, but so low that Kafka carries it on two slow cores too
     partitions_scale: int = 1      # divides large numbers of partitions and connections
-    day_s: int = 30                # the measured time of the ordinary day: one interval between cuts
+    day_s: int = 30                # Strandline's measured time on the ordinary day: one interval between cuts
     day_settle_s: float = 5        # before each such window
-    day_kafka_warm_s: float = 90
+    is_smoke: bool = False         # if true, the measurements are too short to check their load
 
 
 FULL = Sizes()
 SMOKE = Sizes(warm=8_000_000, hot=32_000_000, small=8_000_000, tail=16_000_000, tail_rate=32_000_000, cold=64_000_000, cold_segment=1 << 20, restart=64_000_000, floor=64_000_000,
-              starts=1, idle_s=0.5, latency_s=2, latency_rate=1_000_000, mixed_rate=16_000_000, partitions_scale=50,
-              day_s=2, day_settle_s=0.5, day_kafka_warm_s=2)
+              starts=1, idle_s=0.5, latency_s=2, latency_rate=1_000_000, mixed_rate=16_000_000, equal_rate=16_000_000, partitions_scale=50,
+              day_s=2, day_settle_s=0.5, is_smoke=True)

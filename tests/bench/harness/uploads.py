@@ -58,6 +58,14 @@ class Window:
         }
 
 
+def lower_priority(store: MinIO) -> None:
+    """Linux keeps a priority for each thread. New threads inherit it."""
+    assert store.process
+    for task in os.listdir(f"/proc/{store.process.pid}/task"):
+        with suppress(ProcessLookupError):
+            os.setpriority(os.PRIO_PROCESS, int(task), STORE_NICENESS)
+
+
 def connect(store: MinIO) -> http.client.HTTPSConnection:
     assert store.transport.certificate
     return http.client.HTTPSConnection("127.0.0.1", store.port, timeout=TIMEOUT_S, context=store.transport.certificate.client)

@@ -1,10 +1,10 @@
 """All scenarios by name. To add a scenario, create a module in this directory and list it here."""
 
-from . import cold, disk, groups, hot, https, latency, many, ordinary, queues, replicated, start, tail, transactions, untiered, whole_log
+from . import bulk, cold, disk, groups, hot, https, latency, many, ordinary, queues, replicated, start, tail, transactions, untiered, whole_log
 
 SCENARIOS = {each.name: each for each in (*hot.SCENARIOS, *tail.SCENARIOS, *latency.SCENARIOS, *disk.SCENARIOS, *cold.SCENARIOS,
                                           *transactions.SCENARIOS, *groups.SCENARIOS, *whole_log.SCENARIOS, *start.SCENARIOS, *many.SCENARIOS, *replicated.SCENARIOS,
-                                          *queues.SCENARIOS, *https.SCENARIOS, *untiered.SCENARIOS, *ordinary.SCENARIOS)}
+                                          *queues.SCENARIOS, *https.SCENARIOS, *untiered.SCENARIOS, *ordinary.SCENARIOS, *bulk.SCENARIOS)}
 
 
 def matches(name, word):

@@ -1,4 +1,4 @@
-"""The headline workloads on the default product: tiering and the export are on, and the bucket is MinIO over HTTPS.
+"""Workloads on the default product: tiering and the export are on, and the bucket is MinIO over HTTPS.
 
 Where Kafka takes part, it is untiered.
 """
@@ -6,25 +6,22 @@ Where Kafka takes part, it is untiered.
 import json
 import resource
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
-from threading import Event
 
 from broker import log_bytes
 from checks import require, wait_until
 from minio import MinIO
 from s3_server import REGION
 
-from .. import clients, uploads
+from .. import clients, floor, uploads
 from ..deployment import LIMIT_S, PARTITIONS, Deployment, deployed, https_store
 from ..goals import HTTPS_COMPRESSED
 from ..raw_store import evict_pages
 from ..runner import Bench, prime
 from .base import Scenario, hot_metrics
-from .workloads import Figures, catch_up, first_start, latency, produce, produce_compressed, warm
+from .workloads import Figures, catch_up, first_start, frequent_cuts, latency, produce, produce_compressed, warm
 
 RETENTION_CHECK = "log.retention.check.interval.ms"
-LOW_PRIORITY = ("nice", "-n", str(uploads.STORE_NICENESS))
 
 
 def single(bench: Bench, kind: str) -> Figures:
@@ -55,23 +52,13 @@ def mixed(bench: Bench, kind: str) -> Figures:
 
 
 def mixed_with_uploads(bench: Bench, kind: str) -> Figures:
-    """The measurement is shorter than the interval of the cuts, so it requests cuts. Otherwise it would meet no upload."""
-    done, window = Event(), uploads.Window()
-
-    def keep_cutting(site: Deployment) -> None:
-        while not done.wait(bench.sizes.latency_s / 3):
-            site.cut()
-
-    with https_store(bench, LOW_PRIORITY) as store, deployed(bench, kind, store) as site, ThreadPoolExecutor(1) as pool:
+    window = uploads.Window()
+    with https_store(bench) as store, deployed(bench, kind, store) as site:
+        uploads.lower_priority(store)
         site.first.start()
         warm(site)
-        with uploads.recorded(store) as puts:
-            cutting = pool.submit(keep_cutting, site)
-            try:
-                figures = latency(site, "https-mixed", window.timed())
-            finally:
-                done.set()
-            cutting.result()
+        with uploads.recorded(store) as puts, frequent_cuts(site):
+            figures = latency(site, "https-mixed", window.timed())
     bench.upload_schedule = window.schedule(puts)
     return figures | window.figures(puts)
 
@@ -86,7 +73,8 @@ def mixed_beside_uploads(bench: Bench, kind: str) -> Figures:
         warm(site)
         warm(site)
         figures = {f"no_store_{name}": value for name, value in latency(site, "https-mixed").items()}
-        with https_store(bench, LOW_PRIORITY) as store, uploads.recorded(store) as puts:
+        with https_store(bench) as store, uploads.recorded(store) as puts:
+            uploads.lower_priority(store)
             uploader = uploads.Uploader(store, schedule)
             figures |= latency(site, "https-mixed", uploader.running(), window.timed())
     return figures | window.figures(puts) | {"uploader_cpu_share": uploader.cpu_s / (window.ended - window.started)}
@@ -101,7 +89,10 @@ def replay(bench: Bench, kind: str) -> Figures:
         downloaded = site.metric("strandline_store_bytes_total", op="get")
         require(downloaded >= found["bytes"], f"only {downloaded:.0f} of {found['bytes']} bytes came from the bucket")
         figures: Figures = hot_metrics(span, found) | plain_gets(bench, store)
+        send_cpu_s_per_gb = floor.measure("memory", bench.folder, found["bytes"])["cpu_s_per_gb"]
         return figures | {
+            "send_cpu_s_per_gb": send_cpu_s_per_gb,
+            "cpu_of_gets_and_send": figures["cpu_s_per_gb"] / (figures["gets_cpu_s_per_gb"] + send_cpu_s_per_gb),
             "from_bucket_share": downloaded / found["bytes"],
             "store_cpu_s_per_gb": span.helpers_cpu_s / found["bytes"] * 1e9,
             "cpu_of_gets": figures["cpu_s_per_gb"] / figures["gets_cpu_s_per_gb"],
@@ -163,7 +154,7 @@ SCENARIOS = tuple(
         ("https-mixed", "like mixed, while the broker uploads; Kafka runs beside the same uploads", mixed, BOTH),
         (
             "https-replay",
-            "1 consumer replays 6 partitions with cold caches, then bench-gets downloads the same objects",
+            "1 consumer replays 6 partitions with cold caches, beside plain GETs of the same objects and plain sending",
             replay,
             OURS,
         ),

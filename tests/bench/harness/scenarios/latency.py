@@ -57,22 +57,22 @@ def mixed(bench, broker):
     bulk, small = bench.fresh_topic("mixed-bulk"), bench.fresh_topic("mixed")
     for topic in (bulk, small):
         clients.create_hot(broker, topic, PARTITIONS)
-    metrics = beside_load(bench, broker, bulk, small, bench.measured(broker, "mixed"))
+    metrics = beside_load(bench, broker, bulk, small, bench.measured(broker, "mixed"), bench.sizes.mixed_rate)
     for topic in (bulk, small):
         clients.delete(broker, topic)
     return metrics
 
 
-def beside_load(bench, broker, bulk, small, measured):
-    """Measures latency at a tenth of `latency_rate` while a producer and a tailing consumer run at `mixed_rate`."""
+def beside_load(bench, broker, bulk, small, measured, rate):
+    """Measures latency at a tenth of `latency_rate` while a producer and a tailing consumer run at `rate`."""
     sizes = bench.sizes
-    messages = sizes.mixed_rate * (sizes.latency_s + max(1, sizes.latency_s // 3)) // 1024
+    messages = rate * (sizes.latency_s + max(1, sizes.latency_s // 3)) // 1024
     before = clients.end_offsets(broker, small, PARTITIONS)
     limit = clients.limit_for(messages * 1024)
     with measured as span:
         reader = clients.Load("consume", broker, bulk, limit, size=1024, partitions=PARTITIONS, messages=messages, **{"from": "end"})
         reader.wait_ready()
-        writer = clients.Load("produce", broker, bulk, limit, size=1024, partitions=PARTITIONS, messages=messages, rate=sizes.mixed_rate)
+        writer = clients.Load("produce", broker, bulk, limit, size=1024, partitions=PARTITIONS, messages=messages, rate=rate)
         found = traced(bench, broker, lambda **options: clients.checked(
             broker, small, PARTITIONS, before, fixed_times(bench, broker, small, sizes.latency_rate // 10, **options)))
         sent, read = writer.result(), reader.result()

@@ -12,11 +12,11 @@ from functools import partial
 from typing import Any
 
 from broker import cpu_seconds
-from checks import require
+from checks import require, wait_until
 
 from .. import java_clients, threads
 from ..batches import LZ4, Batch, batches_of
-from ..deployment import Deployment, deployed, https_store
+from ..deployment import LIMIT_S, Deployment, deployed, https_store
 from ..runner import Bench
 from ..tls import Tls
 from .base import Scenario
@@ -30,6 +30,10 @@ CUT_INTERVAL_S = 30
 CUTS = "strandline_recovery_cuts_total"
 # The share by which the measured load may differ from its description.
 TOLERANCE = 0.05
+# Multiples of the load. The first leaves the compilers a processor, and the second makes the rarer code hot.
+WARM_UP_FACTORS = (2, 4)
+WARM_COMPILER_CORES = 0.1
+WARM_CHECK_S = 5
 
 
 @dataclass
@@ -37,29 +41,26 @@ class Day:
     site: Deployment
     java: java_clients.JavaClients
     partitions: int = 0
-    is_warm: bool = False
 
     def grow(self, partitions: int) -> None:
-        """Leaves the clients connected to a topic of this size."""
+        """Leaves the clients connected to a topic of this size, and the brokers warm."""
         partitions = max(6, partitions // self.site.bench.sizes.partitions_scale)
-        if partitions != self.partitions:
-            self.partitions = partitions
-            self.java.ask("resize", partitions)
-            self.site.await_partitions(TOPIC, partitions)
-            self.java.ask("connect")
-
-    def warm(self) -> None:
-        """Runs the load until the JVMs have compiled its code."""
-        if not self.is_warm:
-            self.is_warm = True
-            sizes = self.site.bench.sizes
-            with self.sending():
-                time.sleep(sizes.day_kafka_warm_s if self.site.first.kind == "kafka" else sizes.day_settle_s)
+        if partitions == self.partitions:
+            return
+        factors = (1,) if self.partitions else WARM_UP_FACTORS
+        self.partitions = partitions
+        self.java.ask("resize", partitions)
+        self.site.await_partitions(TOPIC, partitions)
+        self.java.ask("connect")
+        if self.site.first.kind == "kafka" and not self.site.bench.sizes.is_smoke:
+            for factor in factors:
+                with self.sending(factor):
+                    await_compilers(self.site)
 
     @contextmanager
-    def sending(self) -> Iterator[None]:
+    def sending(self, factor: int = 1) -> Iterator[None]:
         """After the block, checks that each group has received every record once."""
-        self.java.ask("send", BYTES_PER_S)
+        self.java.ask("send", factor * BYTES_PER_S)
         yield
         self.java.ask("pause")
 
@@ -90,9 +91,17 @@ def ordinary_day(bench: Bench, kind: str) -> Iterator[Day]:
         yield Day(site, java)
 
 
+def await_compilers(site: Deployment) -> None:
+    def are_quiet() -> bool:
+        before_s = threads.compiler_cpu_s(site.pids)
+        time.sleep(WARM_CHECK_S)
+        return threads.compiler_cpu_s(site.pids) - before_s < WARM_COMPILER_CORES * WARM_CHECK_S
+
+    wait_until(are_quiet, "Kafka's compilers to finish", LIMIT_S, 0)
+
+
 def busy(name: str, partitions: int, bench: Bench, day: Day) -> Figures:
     day.grow(partitions)
-    day.warm()
     with day.sending():
         day.settle()
         window = measure(day, name)
@@ -106,7 +115,6 @@ def busy(name: str, partitions: int, bench: Bench, day: Day) -> Figures:
 
 def idle(name: str, partitions: int, bench: Bench, day: Day) -> Figures:
     day.grow(partitions)
-    day.warm()
     day.settle()
     window = measure(day, name)
     # The clients exit at an error, so only a record proves that they have stayed connected.
@@ -117,6 +125,8 @@ def idle(name: str, partitions: int, bench: Bench, day: Day) -> Figures:
 
 def measure(day: Day, name: str) -> Window:
     site = day.site
+    # Kafka takes no cuts, so it needs no whole interval.
+    seconds = site.bench.sizes.day_s / (1 if site.store else 2)
     cuts = site.metric(CUTS) if site.store else 0
     uploaded = site.uploaded_bytes() if site.store else 0
     # Touching memory would stall the running load, which needs few new pages.
@@ -124,17 +134,15 @@ def measure(day: Day, name: str) -> Window:
         day.java.ask("report")
         began_ms = int(time.time() * 1000)
         clients_cpu_s = -cpu_seconds(day.java.process.pid)
-        usage = threads.watch([broker.process.pid for broker in site.brokers], site.bench.sizes.day_s)
+        switches = threads.count_switches(site.pids, seconds)
         clients_cpu_s += cpu_seconds(day.java.process.pid)
         epoch_ms = range(began_ms, int(time.time() * 1000))
         load = day.java.ask("report")
-    compiler_cpu_s = threads.compiler_cpu_s(usage)
-    require(site.store or compiler_cpu_s or not load["bytes"], "found no compiler thread in Kafka's JVMs")
     figures = {
-        "cores": (span.cpu_s - compiler_cpu_s) / span.seconds,
-        "compiler_cores": compiler_cpu_s / span.seconds,
+        "cores": span.cpu_s / span.seconds,
+        "compiler_cores": span.compiler_cpu_s / span.seconds,
         "clients_cores": clients_cpu_s / span.seconds,
-        "switches_per_s": threads.switches_without_compilers(usage) / span.seconds,
+        "switches_per_s": switches / span.seconds,
         "peak_mib": span.peak_bytes / 2**20,
         "foreign_share": span.foreign_share(clients_cpu_s),
     }
@@ -159,7 +167,7 @@ def load_figures(window: Window, batches: list[Batch]) -> Figures:
 
 
 def check_load(window: Window, figures: Figures, batches: list[Batch]) -> None:
-    """Only a window of a whole interval can pass. A shorter one is for profiles and smoke runs."""
+    """Fails unless the window had the described load, and its share of cuts."""
 
     def require_near(what: str, found: float, expected: float) -> None:
         require(abs(found - expected) <= TOLERANCE * expected, f"{what}: {found:.3f}, expected {expected:.3f}")

@@ -1,4 +1,4 @@
-"""The headline workloads without tiering. They share their brokers, because Kafka is slow to start and to warm up."""
+"""The workloads of the https- scenarios without tiering. They share brokers, because Kafka is slow to start and warm up."""
 
 from .. import clients
 from ..deployment import deployed

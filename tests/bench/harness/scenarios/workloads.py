@@ -1,8 +1,10 @@
-"""The workloads of the headline figures. Each runs in the same way on every kind of deployment."""
+"""Workloads of large batches. Each runs in the same way on every kind of deployment."""
 
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from threading import Event
 
 from broker import log_bytes
 from checks import require, wait_until
@@ -110,8 +112,26 @@ def catch_up(site: Deployment, topic: str, name: str) -> Figures:
     return {f"catch_up_{metric}": hot_metrics(span, found)[metric] for metric in ("mb_per_s", "cpu_s_per_gb")}
 
 
-def latency(site: Deployment, name: str, *beside: AbstractContextManager[None]) -> Figures:
-    """The contexts in `beside` begin with the load, and end after it."""
+@contextmanager
+def frequent_cuts(site: Deployment) -> Iterator[None]:
+    """A latency is measured for less than the interval of the cuts, so it would otherwise meet no upload."""
+    done = Event()
+
+    def keep_cutting() -> None:
+        while not done.wait(site.bench.sizes.latency_s / 3):
+            site.cut()
+
+    with ThreadPoolExecutor(1) as pool:
+        cutting = pool.submit(keep_cutting)
+        try:
+            yield
+        finally:
+            done.set()
+        cutting.result()
+
+
+def latency(site: Deployment, name: str, *beside: AbstractContextManager[None], rate: int | None = None) -> Figures:
+    """The contexts in `beside` begin with the load, and end after it. The load's `rate` is `mixed_rate` by default."""
 
     @contextmanager
     def measured() -> Iterator[accounting.Span]:
@@ -121,7 +141,7 @@ def latency(site: Deployment, name: str, *beside: AbstractContextManager[None]) 
             yield span
 
     bulk, small = site.create("bulk"), site.create("small")
-    found = beside_load(site.bench, site.first, bulk, small, measured())
+    found = beside_load(site.bench, site.first, bulk, small, measured(), rate or site.bench.sizes.mixed_rate)
     if not site.store:
         for topic in (bulk, small):
             clients.delete(site.first, topic)
