@@ -23,6 +23,8 @@ use crate::files::FileCache;
 use crate::janitor::Janitor;
 use crate::last_run;
 use crate::reserve::{DiskReserve, SPACE_RETRY, Urgency};
+use crate::resume::file::{self as resume_file, ResumeFile};
+use crate::resume::schedule::ResumeSchedule;
 use crate::tail::TailBudget;
 use crate::write_queue::WriteQueue;
 
@@ -59,6 +61,9 @@ pub(crate) struct DirShared {
     pub(crate) files: FileCache,
     pub(crate) tail: Arc<TailBudget>,
     pub(crate) janitor: Janitor,
+    pub(crate) resume_schedule: ResumeSchedule,
+    /// Take this lock before that of a log's state.
+    pub(crate) resume_file: Mutex<ResumeFile>,
     pub(crate) reserve: DiskReserve,
     pub(crate) operations: DiskOperations,
     /// Bytes appended and not yet written.
@@ -93,6 +98,8 @@ impl DirShared {
         clock: Clock,
     ) -> Arc<Self> {
         Arc::new(Self {
+            resume_schedule: ResumeSchedule::new(clock.clone()),
+            resume_file: Mutex::new(ResumeFile::new(Arc::clone(&path))),
             path,
             queue: WriteQueue::new(clock.clone()),
             files: FileCache::new(open_files),
@@ -256,6 +263,9 @@ impl DirShared {
         if let Err(error) = last_run::revoke(&self.path) {
             tracing::debug!(%error, "cannot remove last-run from the failed log directory");
         }
+        if let Err(error) = resume_file::revoke(&self.path) {
+            tracing::debug!(%error, "cannot remove the resume points from the failed log directory");
+        }
     }
 
     /// Calls [`DirShared::go_offline`] for a failed file operation. Ignores errors that only report
@@ -297,6 +307,7 @@ impl DirShared {
         }
         self.queue.stop();
         self.janitor.stop();
+        self.resume_schedule.stop();
         let logs = std::mem::take(&mut *self.logs.write());
         for log in logs.into_values() {
             log.drop_pending(&LogError::Closed);

@@ -1,11 +1,13 @@
 //! What a log directory needs of its logs. The directory's code knows them only through this trait.
 
 use std::any::Any;
+use std::path::Path;
 
 use strandline_types::{Offset, TopicPartition};
 
 use crate::error::LogError;
 use crate::pending_writes::WriteItem;
+use crate::resume::point::{Position, ResumePoint};
 
 /// A log, as the threads and the checkpoints of its directory see it.
 pub(crate) trait DirLog: Any + Send + Sync {
@@ -30,6 +32,9 @@ pub(crate) trait DirLog: Any + Send + Sync {
     /// Runs a flush that the log has scheduled.
     fn run_flush(&self, flush: Flush);
 
+    /// Returns a newer resume point than the saved one, if it is worth saving.
+    fn resume_point(&self, request: PointRequest<'_>) -> Option<ResumePoint>;
+
     /// Drops the batches that will never be written, because the directory has failed or stopped.
     fn drop_pending(&self, why: &LogError);
 }
@@ -43,6 +48,16 @@ pub(crate) struct CheckpointOffsets {
     pub(crate) log_start: Option<Offset>,
     /// `None` before the first cleaning.
     pub(crate) cleaned_to: Option<Offset>,
+}
+
+/// A directory's request for a resume point.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PointRequest<'r> {
+    pub(crate) dir: &'r Path,
+    /// The point that the directory has.
+    pub(crate) saved: Option<Position>,
+    /// The new point must spare a start this many times its size.
+    pub(crate) min_gain: u64,
 }
 
 /// A flush that runs in the background.

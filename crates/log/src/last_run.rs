@@ -62,8 +62,8 @@ pub(crate) fn revoke(dir: &Path) -> Result<(), LogError> {
     sys::remove_if_exists(&dir.join(LAST_RUN))
 }
 
-/// Returns a fingerprint of the directory that changes when it is copied.
-fn fingerprint(dir: &Path) -> Option<String> {
+/// Returns a fingerprint of the directory that changes when it is copied, and at a reboot.
+pub(crate) fn fingerprint(dir: &Path) -> Option<String> {
     let marker = fs::metadata(dir.join(meta_properties::FILE_NAME)).ok()?;
     let boot = meta_properties::boot_id()?;
     let inode = marker.ino();

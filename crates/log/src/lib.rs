@@ -44,6 +44,7 @@ mod producer_snapshot;
 mod producer_state;
 mod replay;
 mod reserve;
+mod resume;
 mod retention;
 mod roll;
 mod scan;

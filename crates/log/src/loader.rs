@@ -1,9 +1,10 @@
-//! Loads a partition directory, and recovers it after a crash (L-20…L-26).
+//! Loads a partition directory, and recovers it after a crash (L-20…L-26, L-28).
 
 mod epochs;
 mod listing;
 mod recover;
 mod removal;
+mod resume;
 mod swap;
 
 use std::collections::VecDeque;
@@ -20,11 +21,14 @@ use crate::log_parts::LogParts;
 use crate::offsets::LogOffsets;
 use crate::producer_state::ProducerState;
 use crate::replay::{self, Extent};
+use crate::resume::point::ResumePoint;
 use crate::segment::{Segment, SegmentFile};
 use crate::segments::Segments;
 use crate::stop_summary::StopSummary;
 use crate::sys;
-use recover::{Checked, Recovery};
+use epochs::EpochSpans;
+use recover::{Checked, Progress, Recovery};
+use resume::{KnownPart, Resumption};
 
 pub(crate) use listing::{modified_ms, names, segment_bases};
 pub(crate) use removal::{remove_segments, truncate_segment};
@@ -46,6 +50,8 @@ pub(crate) struct LoadRequest<'r> {
     pub(crate) is_strict: bool,
     /// The segment metadata saved at a clean shutdown. Empty otherwise.
     pub(crate) stop_summary: &'r StopSummary,
+    /// The point that a killed process has saved in this boot.
+    pub(crate) resume_point: Option<ResumePoint>,
     /// The checkpointed recovery point, or 0 if there is none.
     pub(crate) recovery_point: Offset,
     pub(crate) is_recovery_point_known: bool,
@@ -93,12 +99,14 @@ impl LoadRequest<'_> {
 
 /// Loads one partition. Fails on a read error or on corruption below the recovery point. Only this
 /// partition then goes offline.
-pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
+pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let folder = Arc::clone(&request.folder);
     removal::flush_interrupted(&folder)?;
     swap::finish_swaps(&folder)?;
     let bases = listing::segment_bases(&folder)?;
-    let mut loaded = load_segments(&request, &bases)?;
+    let point = request.resume_point.take();
+    let resumption = point.and_then(|point| Resumption::of(point, &folder, &request.config));
+    let mut loaded = load_segments(&request, &bases, resumption)?;
     let closed_at =
         (request.is_clean && request.is_recovery_point_known).then_some(request.recovery_point);
     if request.is_strict && closed_at.is_some_and(|end| end != loaded.log_end) {
@@ -130,8 +138,10 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let producers = load_producers(&request, &mut loaded)?;
     loaded.note_transactions(&producers, &bases);
     let epochs = load_epochs(&request, &loaded, hidden_start.unwrap_or(log_start))?;
+    // The point has forgotten the transactions that ended below its own high watermark.
     let high_watermark = request
         .high_watermark
+        .max(loaded.known.map(|known| known.high_watermark))
         .unwrap_or(local_log_start)
         .clamp(local_log_start, log_end);
     let offsets = LogOffsets {
@@ -166,6 +176,11 @@ struct LoadedSegments {
     was_recovered: bool,
     /// The producer state at the log end, if the last segment was recovered.
     producers: Option<ProducerState>,
+    /// What a resume point has spared the recovery.
+    known: Option<KnownPart>,
+    /// The recovery has scanned all batches from this offset.
+    scanned_from: Offset,
+    scanned_epochs: EpochSpans,
 }
 
 impl LoadedSegments {
@@ -201,11 +216,18 @@ fn start_empty(folder: &Path, base: Offset) -> Result<LoadedSegments, LogError> 
         log_end: base,
         was_recovered: true,
         producers: None,
+        known: None,
+        scanned_from: base,
+        scanned_epochs: EpochSpans::default(),
     })
 }
 
 /// Checks or recovers each segment in order. Stops at a segment that had to be truncated (L-20).
-fn load_segments(request: &LoadRequest<'_>, bases: &[Offset]) -> Result<LoadedSegments, LogError> {
+fn load_segments(
+    request: &LoadRequest<'_>,
+    bases: &[Offset],
+    resumption: Option<Resumption>,
+) -> Result<LoadedSegments, LogError> {
     let mut loading = Loading {
         request,
         bases,
@@ -213,6 +235,10 @@ fn load_segments(request: &LoadRequest<'_>, bases: &[Offset]) -> Result<LoadedSe
         log_end: 0,
         was_recovered: false,
         producers: None,
+        resumption,
+        known: None,
+        scanned_from: request.recovery_point,
+        scanned_epochs: EpochSpans::default(),
     };
     for (at, base) in bases.iter().copied().enumerate() {
         if !loading.check_continuity(at, base)? || !loading.load(at, base)? {
@@ -231,6 +257,10 @@ struct Loading<'r> {
     was_recovered: bool,
     /// The producer state and the offset up to which it is valid.
     producers: Option<(ProducerState, Offset)>,
+    resumption: Option<Resumption>,
+    known: Option<KnownPart>,
+    scanned_from: Offset,
+    scanned_epochs: EpochSpans,
 }
 
 impl Loading<'_> {
@@ -279,16 +309,31 @@ impl Loading<'_> {
         let request = self.request;
         let next_base = self.bases.get(at + 1).copied();
         let is_unflushed = next_base.is_none_or(|next| next > request.recovery_point);
-        let stop_summary = request.stop_summary.segment(&request.partition, base);
+        let mut may_truncate = request.may_truncate && is_unflushed;
+        let resumption = self.resumption.as_mut().filter(|_| is_unflushed);
+        if let Some((progress, known)) = resumption.and_then(|point| point.take_progress(base)) {
+            self.known = Some(known);
+            self.skip_to(known.end);
+            return self.recover(at, base, Some(progress), may_truncate);
+        }
+        let outline = (self.resumption.as_ref()).and_then(|point| point.sealed(base));
         let checked = recover::check_segment(
             &request.folder,
             base,
             next_base,
-            stop_summary,
+            request.stop_summary.segment(&request.partition, base),
+            outline,
             &request.config,
         )?;
-        let mut may_truncate = request.may_truncate && is_unflushed;
         let reason = match checked {
+            // The killed process has completed the segment's files.
+            Checked::Good(segment, end)
+                if is_unflushed && outline.is_some_and(|known| known.describes(&segment)) =>
+            {
+                recover::release_preallocated(&request.folder, base)?;
+                self.accept(segment, end);
+                return Ok(true);
+            }
             // The segment has data that was not flushed when the broker stopped.
             Checked::Good(_, end)
                 if !request.is_clean && is_unflushed && end != request.recovery_point =>
@@ -301,13 +346,40 @@ impl Loading<'_> {
                 "the machine lost power".into()
             }
             Checked::Good(segment, end) => {
-                self.segments.push_back(segment);
-                self.log_end = end;
+                self.accept(segment, end);
                 return Ok(true);
             }
             Checked::Damaged(reason) => reason,
         };
         tracing::debug!(partition = %request.partition, base, reason, "recovering a segment");
+        self.recover(at, base, None, may_truncate)
+    }
+
+    /// Adds a segment that needs no recovery.
+    fn accept(&mut self, segment: Segment, end: Offset) {
+        if segment.size > 0 {
+            self.skip_to(end);
+        }
+        self.segments.push_back(segment);
+        self.log_end = end;
+    }
+
+    /// Records that the batches before `end` are not scanned.
+    fn skip_to(&mut self, end: Offset) {
+        self.scanned_from = self.scanned_from.max(end);
+        self.scanned_epochs = EpochSpans::default();
+    }
+
+    /// Recovers a segment. Returns false if it was truncated.
+    fn recover(
+        &mut self,
+        at: usize,
+        base: Offset,
+        resumed: Option<Progress>,
+        may_truncate: bool,
+    ) -> Result<bool, LogError> {
+        let request = self.request;
+        let next_base = self.bases.get(at + 1).copied();
         request.recovered.fetch_add(1, Ordering::Relaxed);
         let before: Vec<Extent> = self
             .segments
@@ -331,7 +403,7 @@ impl Loading<'_> {
                 (true, false) => Offset::MAX,
             },
         };
-        let recovered = recovery.run()?;
+        let recovered = recovery.run(resumed, &mut self.scanned_epochs)?;
         self.was_recovered = true;
         self.log_end = recovered.next_offset;
         self.producers = Some((recovered.producers, self.log_end));
@@ -358,6 +430,9 @@ impl Loading<'_> {
             log_end,
             was_recovered: self.was_recovered,
             producers: producers.filter(|(_, at)| *at == log_end).map(|(p, _)| p),
+            known: self.known,
+            scanned_from: self.scanned_from,
+            scanned_epochs: self.scanned_epochs,
         }
     }
 }
@@ -400,37 +475,36 @@ fn load_epochs(
     } else {
         loaded.log_end
     };
-    if stored.as_ref().is_some_and(|stored| {
+    // The writer saves an epoch before its first batch, and a resume point has the last batch's epoch.
+    let known = loaded.known.filter(|known| {
+        let last_epoch = |epochs: &LeaderEpochs| epochs.epoch_for_offset(known.end - 1);
+        known.last_epoch.is_some() && stored.as_ref().and_then(last_epoch) == known.last_epoch
+    });
+    let is_contradicted = |stored: &LeaderEpochs| {
         epochs::is_contradicted(stored, folder, &loaded.extents(), unchecked_end)
-    }) {
+    };
+    if known.is_none() && stored.as_ref().is_some_and(is_contradicted) {
         tracing::warn!(partition = %request.partition, "repairing a damaged leader-epoch-checkpoint from the batches");
         stored = None;
         changed = true;
     }
-    let from = match (&stored, loaded.was_recovered) {
-        (None, _) => loaded.segments.first_base(),
-        (Some(_), true) => request.recovery_point.max(loaded.segments.first_base()),
-        (Some(_), false) => loaded.log_end,
+    let known_end = known.map_or(0, |known| known.end);
+    let from = match stored {
+        None => loaded.segments.first_base(),
+        Some(_) => unchecked_end
+            .max(known_end)
+            .max(loaded.segments.first_base()),
     };
     let is_strict = request.is_strict && !request.power_was_lost && stored.is_some();
     let mut epochs = stored.unwrap_or_default();
-    let mut has_other_epoch = false;
     changed |= epochs.truncate_from_end(loaded.log_end);
-    let mut checked_to = from;
-    replay::walk_from(folder, &loaded.extents(), from, |_, batch| {
-        let header = &batch.header;
-        let epoch = header.partition_leader_epoch;
-        // A power loss can bring back the epochs of truncated records, so the batches decide.
-        let differs = |offset| epochs.epoch_for_offset(offset).is_some_and(|e| e != epoch);
-        if differs(header.base_offset) || differs(header.last_offset()) {
-            changed |= epochs.truncate_from_end(checked_to);
-            has_other_epoch = true;
-        }
-        changed |= epochs.assign(epoch, header.base_offset);
-        checked_to = header.next_offset();
-        Ok(())
-    })?;
-    if is_strict && has_other_epoch {
+    let correction = if from >= loaded.scanned_from {
+        loaded.scanned_epochs.correct(&mut epochs, from)
+    } else {
+        EpochSpans::read(folder, &loaded.extents(), from)?.correct(&mut epochs, from)
+    };
+    changed |= correction.is_changed;
+    if is_strict && correction.has_other_epoch {
         let why = "a leader epoch differs from the log's history";
         return Err(LogError::corrupt(&**folder, why));
     }

@@ -11,6 +11,7 @@ mod state;
 use std::fmt;
 use std::fs::File;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use arc_swap::Guard;
@@ -50,6 +51,8 @@ pub(crate) struct LocalLog {
     /// Notified when the writer makes progress and a thread is waiting.
     progress: Condvar,
     segments_lock: Mutex<()>,
+    /// Bytes written since the directory last asked for a resume point. 0 if the next round lacks this log.
+    new_bytes: AtomicU64,
 }
 
 impl LocalLog {
@@ -90,6 +93,7 @@ impl LocalLog {
             state: Mutex::new(state),
             progress: Condvar::new(),
             segments_lock: Mutex::new(()),
+            new_bytes: AtomicU64::new(0),
         }
     }
 
@@ -183,6 +187,31 @@ impl LocalLog {
 
     pub(crate) fn disk_full(&self) -> LogError {
         LogError::DiskFull(Arc::clone(&self.dir().path))
+    }
+
+    /// Counts written bytes towards the next resume point. Call this after publishing the write.
+    pub(crate) fn note_written(&self, dir: &DirShared, bytes: u64) {
+        let before = self.new_bytes.fetch_add(bytes.max(1), Ordering::AcqRel);
+        if before == 0 {
+            dir.resume_schedule.add(self.owner.clone());
+        }
+        dir.resume_schedule.count(before, bytes);
+    }
+
+    /// Records that a round of resume points has reached this log.
+    pub(crate) fn begin_resume_round(&self) {
+        self.new_bytes.swap(0, Ordering::AcqRel);
+    }
+
+    /// Voids the saved resume point. The log must be truncating, moving or deleted, and not locked. Blocks.
+    pub(crate) fn forget_resume_point(&self) -> Result<(), LogError> {
+        self.dir().resume_file.lock().forget(&self.partition)
+    }
+
+    /// Asks for a point that replaces a voided one.
+    pub(crate) fn renew_resume_point(&self, state: &LogState) {
+        self.new_bytes.store(0, Ordering::Release);
+        self.note_written(&self.dir(), state.segments.active().size);
     }
 
     /// Queues an item for the writer.

@@ -14,6 +14,7 @@ mod index_files;
 mod lifecycle;
 mod producers;
 mod reader;
+mod resume_points;
 mod retention;
 mod segment_reader;
 mod segments;
@@ -33,14 +34,16 @@ use strandline_types::{Offset, TopicId, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::dir::DirShared;
-use crate::dir_log::{CheckpointOffsets, DirLog, Flush};
+use crate::dir_log::{CheckpointOffsets, DirLog, Flush, PointRequest};
 use crate::disk_status::DiskStatus;
 use crate::error::LogError;
 use crate::local_log::{LocalLog, Status};
 use crate::log_parts::LogParts;
 use crate::offsets::LogOffsets;
 use crate::pending_writes::WriteItem;
+use crate::resume::point::ResumePoint;
 use crate::tombstones::Tombstones;
+use resume_points::ResumePoints;
 
 pub use abort_indexes::AbortIndexes;
 pub use appender::{Appended, Appender};
@@ -78,6 +81,7 @@ pub struct Log {
     writer: Arc<LogWriter>,
     flusher: Arc<LogFlusher>,
     lifecycle: LogLifecycle,
+    resume_points: ResumePoints,
 }
 
 impl Log {
@@ -108,6 +112,7 @@ impl Log {
                     writer.clone(),
                     flusher.clone(),
                 ),
+                resume_points: ResumePoints::new(local.clone()),
                 reader,
                 checker,
                 aborts,
@@ -356,6 +361,10 @@ impl DirLog for Log {
 
     fn run_flush(&self, flush: Flush) {
         self.flusher.run_in_background(flush);
+    }
+
+    fn resume_point(&self, request: PointRequest<'_>) -> Option<ResumePoint> {
+        self.resume_points.next(request)
     }
 
     fn drop_pending(&self, why: &LogError) {

@@ -37,6 +37,7 @@ use crate::next_producer_id::NextProducerId;
 use crate::disk_operations::Operation;
 
 use crate::reserve::DiskReserve;
+use crate::resume::saver;
 use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::tail::TailBudget;
@@ -58,7 +59,7 @@ const MAX_LOST_PRODUCER_IDS: i64 = 1 << 36;
 /// the whole file system at once, because each file flush costs a device round trip.
 const MAX_INDIVIDUAL_FLUSHES: usize = 4;
 
-/// An exclusively locked log directory with its writers and its background thread. Dropping it
+/// An exclusively locked log directory with its writers and its background threads. Dropping it
 /// without [`LogDir::close`] is like a crash: the next startup runs recovery.
 pub struct LogDir {
     shared: Arc<DirShared>,
@@ -119,6 +120,8 @@ impl LogDir {
         };
         let writer = Arc::clone(&shared);
         dir.spawn("log-standby", move || writers::run(&writer))?;
+        let saving = Arc::clone(&shared);
+        dir.spawn("log-resume", move || saver::run(&saving))?;
         dir.spawn("log-janitor", move || {
             // Without this thread, nothing would be flushed or removed.
             let run = AssertUnwindSafe(|| shared.janitor.run());
@@ -367,6 +370,7 @@ impl LogDir {
             .for_each(|log| log.flusher().mark_fully_flushed());
         self.shared.note_change(); // never skip the final checkpoints
         self.shared.write_checkpoints()?;
+        self.shared.resume_file.lock().remove()?;
         self.put_clean_marker()
     }
 
@@ -382,8 +386,12 @@ impl LogDir {
             );
             return Ok(());
         }
-        let logs = self.logs();
-        let summary = StopSummary::of(logs.iter().map(|log| &*log.local));
+        let mut summary = StopSummary::default();
+        for log in self.logs() {
+            let partition = log.partition().clone();
+            let segments = &log.local.lock_state().segments;
+            summary.add(partition, &log.folder(), segments, log.log_end_offset());
+        }
         if let Err(error) = summary.write(self.path()) {
             tracing::warn!(
                 %error,

@@ -1,5 +1,7 @@
 //! A log's state for idempotent and transactional producers (P-50…P-62, F-30, T-41, T-42).
 
+mod exact;
+
 use std::collections::{BTreeMap, HashMap};
 
 use strandline_records::{Batch, BatchHeader, EndTransactionMarker};

@@ -14,9 +14,9 @@ use strandline_types::{Offset, TopicName, TopicPartition};
 
 use crate::error::LogError;
 use crate::index::{Index, IndexEntry};
-use crate::local_log::LocalLog;
 use crate::offset_index::OffsetEntry;
 use crate::segment::{Segment, SegmentFile};
+use crate::segments::Segments;
 use crate::sys;
 use crate::time_index::TimeEntry;
 
@@ -148,21 +148,27 @@ impl SegmentSummary {
 pub(crate) struct StopSummary(HashMap<TopicPartition, Vec<SegmentSummary>>);
 
 impl StopSummary {
-    /// Summarizes closed logs.
-    pub(crate) fn of<'a>(logs: impl Iterator<Item = &'a LocalLog>) -> Self {
-        let of_log = |log: &LocalLog| {
-            let state = log.lock_state();
-            let segments = state.segments.with_ends(log.offsets.log_end());
-            let known = segments
-                .filter_map(|(segment, end)| SegmentSummary::of(&log.folder(), segment, end));
-            (log.partition.clone(), known.collect())
-        };
-        Self(logs.map(of_log).collect())
+    /// Adds a closed log, whose files are in `folder`.
+    pub(crate) fn add(
+        &mut self,
+        partition: TopicPartition,
+        folder: &Path,
+        segments: &Segments,
+        log_end: Offset,
+    ) {
+        let all = segments.with_ends(log_end);
+        let known = all.filter_map(|(segment, end)| SegmentSummary::of(folder, segment, end));
+        self.0.insert(partition, known.collect());
     }
 
     /// Writes the summary to `dir`. Blocks on disk I/O.
     pub(crate) fn write(&self, dir: &Path) -> Result<(), LogError> {
         sys::replace_file(&dir.join(FILE_NAME), &self.encode(), true)
+    }
+
+    /// Returns `true` if `dir` has a summary without partitions.
+    pub(crate) fn is_stored_empty(dir: &Path) -> bool {
+        fs::read(dir.join(FILE_NAME)).is_ok_and(|bytes| bytes == Self::default().encode())
     }
 
     /// Reads and removes the summary, which is valid for one startup only. Returns an empty summary

@@ -14,7 +14,7 @@ use rustix::io::{ReadWriteFlags, preadv2};
 
 use crate::error::LogError;
 #[cfg(test)]
-use crate::sys::tests::{full_disk, handles, journal};
+use crate::sys::tests::{full_disk, handles, journal, reads};
 
 /// Maximum number of buffers in one vectored write.
 pub(crate) const IOV_MAX: usize = 1024;
@@ -213,6 +213,8 @@ pub(crate) fn read_up_to(file: &File, buffer: &mut [u8], position: u64) -> io::R
             Err(e) => return Err(e),
         }
     }
+    #[cfg(test)]
+    reads::of_file(file, done);
     Ok(done)
 }
 
@@ -294,7 +296,11 @@ pub(crate) fn remove_if_exists(path: &Path) -> Result<(), LogError> {
 /// Reads a whole file. Returns `None` if it does not exist.
 pub(crate) fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>, LogError> {
     match fs::read(path) {
-        Ok(bytes) => Ok(Some(bytes)),
+        Ok(bytes) => {
+            #[cfg(test)]
+            reads::of_path(path, bytes.len());
+            Ok(Some(bytes))
+        }
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(LogError::io("read", path, e)),
     }

@@ -4,4 +4,5 @@ pub(crate) mod batches;
 mod full_disk;
 mod out_of_handles;
 mod power_cut;
+mod resume;
 pub(crate) mod threadless;

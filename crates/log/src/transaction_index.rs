@@ -57,10 +57,10 @@ impl AbortedTransaction {
     }
 }
 
-/// The checksum of a segment's entries, including unwritten ones. It is kept only in memory.
+/// The checksum of a segment's entries, including unwritten ones. The file does not have it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AbortSum {
-    sum: u64,
+    pub(crate) sum: u64,
     /// Whether the entries come from the markers, rather than from the file of an earlier run.
     pub(crate) is_checked: bool,
 }
@@ -128,6 +128,14 @@ pub fn decode_transaction_index(bytes: &[u8]) -> Option<Vec<AbortedTransaction>>
     entries
         .is_sorted_by(|a, b| a.last_offset < b.last_offset)
         .then_some(entries)
+}
+
+/// Decodes the entries whose markers are below `end`. Ignores a partly written last entry.
+pub(crate) fn decode_below(bytes: &[u8], end: Offset) -> Option<Vec<AbortedTransaction>> {
+    let (whole, _) = bytes.as_chunks::<ENTRY_BYTES>();
+    let mut entries = decode_transaction_index(whole.as_flattened())?;
+    entries.retain(|entry| entry.last_offset < end);
+    Some(entries)
 }
 
 /// Adds the entries that overlap `[from, to)` to `found`. Returns true if no later entry can

@@ -10,12 +10,14 @@ from growing.history import RECORDS_PER_UPLOAD, UPLOAD_INTERVAL_MS
 from growing.meter import Counts
 from growing.site import TOPIC, Site
 from growing.store import PREFIX, URL
-from operated import succeeded
+from operated import batch_of, succeeded
 
 IDLE_S = 3
 # A read has no periodic work, only read-ahead.
 QUIET_AFTER_READ_S = 0.2
 REPLAYED_UPLOADS = EXPIRED_UPLOADS = 10
+BURST_BATCHES = 32
+BURST_BATCH_BYTES = 100_000
 QUICK_EXPIRY = {"log.retention.check.interval.ms": 1000, "strandline.tier.delete.delay.ms": 500}
 SWEEP_INTERVAL = "strandline.tier.sweep.interval.ms"
 # Some retries happen only while a request to the store is in progress.
@@ -158,6 +160,20 @@ def expire(site: Site) -> Counts:
     meter = site.meter()
     succeeded(site.command("undelete", TOPIC, "--purge"))
     site.wait(lambda: not any(key in site.store.bucket for key in keys), "the deletion of the expired objects")
+    site.await_quiet()
+    return meter.read()
+
+
+def start_after_kill(site: Site) -> Counts:
+    """The writes cause rounds of resume points, and the start saves them again."""
+    data = [{"Name": TOPIC, "PartitionData": [{"Index": 0, "Records": batch_of([(None, bytes(BURST_BATCH_BYTES))])}]}]
+    for _ in range(BURST_BATCHES):
+        site.ask("Produce", 9, {"Acks": -1, "TimeoutMs": 600_000, "TopicData": data})
+    site.upload_one_record_each()
+    site.await_quiet()
+    site.kill(1)
+    meter = site.meter()
+    site.launch()
     site.await_quiet()
     return meter.read()
 

@@ -53,6 +53,7 @@ ROWS = (
     Row("lowered-retention", "first search of a lowered retention", jobs.lower_retention, PARTITIONS, sealed_lists=1),
     Row("undo-window", f"idling for {jobs.IDLE_S} s in its undo window", jobs.idle_in_undo_window),
     Row("expiry", f"expiry of {jobs.EXPIRED_UPLOADS} uploads per partition", jobs.expire, PARTITIONS, sealed_lists=1),
+    Row("kill", "start after a burst of writes and `kill -9`", jobs.start_after_kill, PARTITIONS, PRODUCERS, sealed_lists=1),
     Row("leader-change", "leader change: one of three brokers stops", jobs.change_leaders, PARTITIONS, sealed_lists=1, brokers=3),
     Row("takeover", "the next upload in that cluster", jobs.upload_after_leader_change, PARTITIONS | PRODUCERS, brokers=3),
     Row("replacement", "replacement of a broker with an empty disk", jobs.replace_broker, PARTITIONS | PRODUCERS, brokers=3),

@@ -2,19 +2,22 @@
 //! (L-20, L-21).
 
 use std::fs::{self, File, Metadata};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use strandline_types::{NO_TIMESTAMP, Offset};
 
+use super::epochs::EpochSpans;
 use super::{listing, removal};
 use crate::config::LogConfig;
 use crate::corruption;
 use crate::error::LogError;
-use crate::index::{self, Index, IndexEntry};
+use crate::index::{self, Index, IndexBytes, IndexEntry};
 use crate::last_run;
 use crate::offset_index::{self, OffsetEntry};
 use crate::producer_state::ProducerState;
 use crate::replay::{self, Extent};
+use crate::resume::point::Outline;
 use crate::roll::jitter;
 use crate::scan::{BatchWalk, FileBatch, WalkError};
 use crate::segment::{Segment, SegmentFile, timestamp_of_records};
@@ -55,7 +58,7 @@ fn read_entries<E: IndexEntry>(
 }
 
 /// Creates an empty segment with the creation and modification times of its file.
-fn empty_segment(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
+pub(super) fn empty_segment(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
     let path = SegmentFile::Log.path(folder, base);
     let modified_ms = listing::modified_ms(&path);
     let created_ms = listing::created_ms(&path).unwrap_or(modified_ms);
@@ -81,12 +84,13 @@ fn set_first_batch_times(segment: &mut Segment, first: &FileBatch) {
 ///
 /// Entries must be ordered and in range. The last entry must be close to the end, and the batches
 /// after it must be consistent. No batches are read if the segment is unchanged since a clean
-/// shutdown.
+/// shutdown. `outline` is what a resume point knows about it.
 pub(super) fn check_segment(
     folder: &Path,
     base: Offset,
     next_base: Option<Offset>,
     stop_summary: Option<&SegmentSummary>,
+    outline: Option<Outline>,
     config: &LogConfig,
 ) -> Result<Checked, LogError> {
     let (file, metadata) = open(folder, base)?;
@@ -126,8 +130,11 @@ pub(super) fn check_segment(
         .last()
         .map_or(-1, |e| base.saturating_add(i64::from(e.relative_offset)));
     let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
+    let outline = outline.filter(|outline| outline.describes(&segment));
+    segment.aborts.is_checked |= outline.is_some_and(|outline| outline.aborts.is_checked);
+    let is_time_known = known.is_some() || outline.is_some();
     // An unreadable batch is no evidence against the index, and must not keep the log from opening.
-    if known.is_none() && matches!(has_wrong_time(&file, &segment, &offsets), Ok(true)) {
+    if !is_time_known && matches!(has_wrong_time(&file, &segment, &offsets), Ok(true)) {
         return Ok(Checked::Damaged(
             "the time index contradicts its batch".into(),
         ));
@@ -234,6 +241,29 @@ fn walk_end(file: &File, segment: &mut Segment, config: &LogConfig) -> Result<Of
     Ok(next_offset)
 }
 
+/// Releases the preallocated blocks of a sealed segment that was not flushed.
+pub(super) fn release_preallocated(folder: &Path, base: Offset) -> Result<(), LogError> {
+    let (file, metadata) = open(folder, base)?;
+    trim(&file, &metadata).map_err(|e| LogError::io("trim", SegmentFile::Log.path(folder, base), e))
+}
+
+/// Leaves a file without preallocated blocks untouched, because a changed one voids its resume point.
+fn trim(file: &File, metadata: &Metadata) -> std::io::Result<()> {
+    let needed_bytes = metadata.len().next_multiple_of(metadata.blksize().max(1));
+    if metadata.blocks() * 512 > needed_bytes {
+        sys::set_len(file, metadata.len())?;
+    }
+    Ok(())
+}
+
+/// What the batches of a segment up to some position amount to.
+pub(super) struct Progress {
+    pub(super) segment: Segment,
+    pub(super) next_offset: Offset,
+    pub(super) producers: ProducerState,
+    pub(super) aborted: Vec<AbortedTransaction>,
+}
+
 /// A segment after its recovery.
 pub(super) struct Recovered {
     pub(super) segment: Segment,
@@ -265,17 +295,25 @@ pub(super) struct Recovery<'r> {
 }
 
 impl Recovery<'_> {
-    /// Scans every batch once and rebuilds the indexes.
-    pub(super) fn run(&self) -> Result<Recovered, LogError> {
+    /// Scans each batch once, from the beginning or after `resumed`, and completes the indexes. Adds the
+    /// unflushed batches to `epochs`.
+    pub(super) fn run(
+        &self,
+        resumed: Option<Progress>,
+        epochs: &mut EpochSpans,
+    ) -> Result<Recovered, LogError> {
         let path = SegmentFile::Log.path(self.folder, self.base);
         let (file, metadata) = open(self.folder, self.base)?;
-        let mut segment = empty_segment(self.folder, self.base, self.config);
-        let mut producers = replay::producers_before(self.folder, self.before, self.base)?;
-        let mut aborted = Vec::new();
-        let mut next_offset = self.base;
+        let is_resumed = resumed.is_some();
+        let Progress {
+            mut segment,
+            mut next_offset,
+            mut producers,
+            mut aborted,
+        } = resumed.map_or_else(|| self.beginning(), Ok)?;
         let mut follows_gap = false;
         let modified_ms = segment.modified_ms;
-        let mut walk = BatchWalk::new(&file, 0, metadata.len(), RECOVER_WINDOW);
+        let mut walk = BatchWalk::new(&file, segment.size, metadata.len(), RECOVER_WINDOW);
         let stop = loop {
             let batch = match next_valid(&mut walk, self, next_offset) {
                 Ok(Some(batch)) => batch,
@@ -291,6 +329,9 @@ impl Recovery<'_> {
             aborted.extend(entry.map_err(|e| LogError::io("read", path.clone(), e))?);
             follows_gap = batch.header.base_offset > next_offset;
             next_offset = batch.header.next_offset();
+            if next_offset > self.recovery_point {
+                epochs.add(&batch.header);
+            }
         };
         let is_strict = next_offset < self.strict_below;
         if is_strict && follows_gap && self.next_base.is_none() && !self.config.compact {
@@ -311,24 +352,37 @@ impl Recovery<'_> {
             removal::remove_segments(self.folder, self.later)?;
             removal::truncate_segment(self.folder, self.base, segment.size)?;
         } else {
-            // This releases preallocated blocks.
-            sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path, e))?;
+            trim(&file, &metadata).map_err(|e| LogError::io("trim", path, e))?;
         }
         segment.written_size = segment.size;
         if self.next_base.is_some() || stop.is_some() {
             segment.index_max_timestamp();
         }
-        write_indexes(self.folder, &mut segment)?;
+        write_indexes(self.folder, &mut segment, is_resumed)?;
         segment.has_aborts = !aborted.is_empty();
-        segment.aborts = AbortSum::of(&aborted);
+        segment.aborts.sum = AbortSum::of(&aborted).sum;
         segment.has_unflushed_aborts = segment.has_aborts;
         let is_flushed = next_offset <= self.recovery_point;
-        write_transaction_index(self.folder, self.base, &aborted, is_flushed)?;
+        let abort_path = SegmentFile::TransactionIndex.path(self.folder, self.base);
+        // This spares each idle log a flush of its directory.
+        let has_no_aborts = is_resumed && aborted.is_empty() && !abort_path.exists();
+        if !has_no_aborts {
+            write_transaction_index(self.folder, self.base, &aborted, is_flushed)?;
+        }
         Ok(Recovered {
             segment,
             next_offset,
             producers,
             truncation_reason: stop,
+        })
+    }
+
+    fn beginning(&self) -> Result<Progress, LogError> {
+        Ok(Progress {
+            segment: empty_segment(self.folder, self.base, self.config),
+            next_offset: self.base,
+            producers: replay::producers_before(self.folder, self.before, self.base)?,
+            aborted: Vec::new(),
         })
     }
 
@@ -376,7 +430,7 @@ fn next_valid(
     Ok(Some(batch))
 }
 
-fn write_indexes(folder: &Path, segment: &mut Segment) -> Result<(), LogError> {
+fn write_indexes(folder: &Path, segment: &mut Segment, is_resumed: bool) -> Result<(), LogError> {
     let offsets = segment.offset_index.encode_buffered(|_| true);
     let times = segment.time_index.encode_buffered(|_| true);
     let base = segment.base_offset;
@@ -384,10 +438,24 @@ fn write_indexes(folder: &Path, segment: &mut Segment) -> Result<(), LogError> {
         (SegmentFile::OffsetIndex, &offsets),
         (SegmentFile::TimeIndex, &times),
     ] {
-        sys::replace_file(&kind.path(folder, base), &bytes.bytes, false)?;
+        let path = kind.path(folder, base);
+        if is_resumed {
+            end_index_with(&path, bytes).map_err(|e| LogError::io("write", path, e))?;
+        } else {
+            sys::replace_file(&path, &bytes.bytes, false)?;
+        }
     }
     segment.offset_index.written(offsets.count);
     segment.time_index.written(times.count);
+    Ok(())
+}
+
+fn end_index_with(path: &Path, entries: &IndexBytes) -> std::io::Result<()> {
+    let file = sys::open(path, true)?;
+    sys::write_all_at(&file, &entries.bytes, entries.position)?;
+    if file.metadata()?.len() != entries.end() {
+        sys::set_len(&file, entries.end())?;
+    }
     Ok(())
 }
 

@@ -77,6 +77,7 @@ impl LogLifecycle {
                 .wait_until(&mut state, |s| !s.queue.is_scheduled && s.folder_users == 0)?;
             (state.config.file_delete_delay_ms, self.marked_folder(mark))
         };
+        self.local.forget_resume_point()?;
         self.local.tail.clear(&self.local.dir().tail);
         self.writer
             .notify_written(Err(LogError::Deleted(self.local.partition.clone())));

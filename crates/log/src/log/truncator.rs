@@ -115,6 +115,7 @@ impl LogTruncator {
         let mut state = self.local.lock_state();
         state.status = Status::Open;
         self.local.wake_waiters(&state);
+        self.local.renew_resume_point(&state);
         let flush_ms = state.config.flush_ms;
         drop(state);
         // Reschedule, because flushes are skipped during a truncation.
@@ -174,6 +175,7 @@ impl LogTruncator {
             position,
             later,
         } = cut;
+        self.local.forget_resume_point()?;
         if offset < self.local.offsets.recovery_point() {
             self.local.offsets.flushed(offset.min(*base));
             self.local.dir().note_change();
@@ -202,6 +204,7 @@ impl LogTruncator {
             may_truncate: false,
             is_strict: false,
             stop_summary: &StopSummary::default(),
+            resume_point: None,
             recovery_point: self.local.offsets.recovery_point(),
             is_recovery_point_known: true,
             log_start: Some(self.start.stored_offset()),

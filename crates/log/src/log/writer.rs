@@ -344,6 +344,7 @@ impl LogWriter {
         }
         dir.tail.enforce();
         self.notify_written(Ok(end));
+        self.local.note_written(dir, size as u64);
         Ok(())
     }
 
@@ -478,7 +479,10 @@ impl LogWriter {
         let mut state = self.local.lock_state();
         state.writer_base = roll.base;
         self.local.wake_waiters(&state);
+        let sealed_bytes = state.segments.at_mut(sealed).map_or(0, |old| old.size);
         drop(state);
+        // The flush changes the sealed file, which can void the resume point in it.
+        self.local.note_written(dir, sealed_bytes);
         dir.janitor.add(
             self.flusher.task(Flush::Rolled {
                 base: sealed,

@@ -132,6 +132,7 @@ impl LogDir {
                 may_truncate,
                 is_strict: false,
                 stop_summary: &StopSummary::default(),
+                resume_point: None,
                 recovery_point: kept.recovery_point,
                 is_recovery_point_known: true,
                 log_start: kept.log_start,

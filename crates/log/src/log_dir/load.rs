@@ -21,6 +21,8 @@ use crate::log::Log;
 use crate::log_dir::folders::{may_be_partition, parse_folder_name};
 use crate::log_dir::kept::KEPT;
 use crate::partition_metadata;
+use crate::resume::file::{self as resume_file, StoredPoints};
+use crate::resume::saver;
 use crate::stop_summary::StopSummary;
 use crate::{last_run, sys};
 
@@ -66,7 +68,7 @@ impl LogDir {
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
     ) -> Result<LoadedLogs, LogError> {
         let began = self.shared.clock.instant();
-        let checkpoints = Checkpoints::read(self.path(), self.was_clean, self.spares_damaged_logs);
+        let checkpoints = Checkpoints::read(self)?;
         let folders = Mutex::new(self.partition_folders()?);
         let loaded = Mutex::new(LoadedLogs::default());
         let factor = if self.was_clean { CLEAN_LOAD_FACTOR } else { 1 };
@@ -121,6 +123,7 @@ impl LogDir {
         // Rewrite the checkpoints without the removed partitions, so that a recreated partition
         // cannot inherit their offsets.
         self.shared.write_checkpoints()?;
+        saver::begin_run(&self.shared)?;
         tracing::info!(
             dir = %self.path().display(),
             partitions = loaded.logs.len(),
@@ -221,6 +224,7 @@ impl LogDir {
             may_truncate: true,
             is_strict: checkpoints.is_strict,
             stop_summary: &checkpoints.stop_summary,
+            resume_point: checkpoints.resume_points.get(partition),
             recovery_point,
             is_recovery_point_known: known_recovery_point.is_some(),
             log_start: checkpoints.log_start.get(partition).copied(),
@@ -258,6 +262,8 @@ pub(super) struct Checkpoints {
     cleaned_to: OffsetMap,
     /// Empty unless the last shutdown was clean.
     stop_summary: StopSummary,
+    /// Empty unless only the process was killed.
+    resume_points: StoredPoints,
     /// Number of segments that needed recovery.
     recovered: AtomicUsize,
     is_strict: bool,
@@ -282,12 +288,14 @@ impl Checkpoints {
             high_watermark: only(&offsets.high_watermark),
             cleaned_to: only(&offsets.cleaned_to),
             stop_summary: StopSummary::default(),
+            resume_points: StoredPoints::default(),
             recovered: AtomicUsize::new(0),
             is_strict,
         }
     }
 
-    fn read(dir: &Path, was_clean: bool, is_strict: bool) -> Self {
+    fn read(log_dir: &LogDir) -> Result<Self, LogError> {
+        let dir = log_dir.path();
         let read = |name: &str| -> OffsetMap {
             checkpoint::read(&dir.join(name)).unwrap_or_else(|error| {
                 tracing::warn!(
@@ -297,16 +305,25 @@ impl Checkpoints {
                 OffsetMap::new()
             })
         };
-        Self {
+        let was_killed = !log_dir.was_clean && !log_dir.power_was_lost;
+        // As in Kafka, an operator removes this checkpoint to have all batches checked.
+        let may_resume = was_killed && dir.join(checkpoint::RECOVERY_POINT).exists();
+        // Valid points stay on the disk, so that they also serve after a kill during this start.
+        let resume_points = may_resume.then(|| StoredPoints::read(dir)).flatten();
+        let mut stop_summary = None;
+        if resume_points.is_none() {
+            resume_file::revoke(dir)?;
+            stop_summary = Some(StopSummary::take(dir)).filter(|_| log_dir.was_clean);
+        }
+        Ok(Self {
             recovery: read(checkpoint::RECOVERY_POINT),
             log_start: read(checkpoint::LOG_START),
             high_watermark: read(checkpoint::HIGH_WATERMARK),
             cleaned_to: read(checkpoint::CLEANED_TO),
-            stop_summary: Some(StopSummary::take(dir))
-                .filter(|_| was_clean)
-                .unwrap_or_default(),
+            stop_summary: stop_summary.unwrap_or_default(),
+            resume_points: resume_points.unwrap_or_default(),
             recovered: AtomicUsize::new(0),
-            is_strict,
-        }
+            is_strict: log_dir.spares_damaged_logs,
+        })
     }
 }

@@ -37,6 +37,7 @@ pub(super) fn relocate(
     let _no_retention = log.local.lock_segments();
     let _pause = pause(&log.local)?;
     complete()?;
+    log.local.forget_resume_point()?;
     let _no_paths = log.local.files.block_paths();
     let renamed =
         add_to_checkpoints(log, target).and_then(|()| rename_folders(log, &source, target, copy));
@@ -150,6 +151,7 @@ impl Drop for Pause<'_> {
         let log = self.log;
         let mut state = log.lock_state();
         state.is_moving = false;
+        log.renew_resume_point(&state);
         if std::mem::take(&mut state.queue.is_parked) {
             let owner = log
                 .owner

@@ -93,6 +93,7 @@ impl LogDir {
                 may_truncate: true,
                 is_strict: false,
                 stop_summary: &StopSummary::default(),
+                resume_point: None,
                 recovery_point: start.next_offset,
                 is_recovery_point_known: true,
                 log_start: Some(start.log_start_offset),

@@ -1,8 +1,9 @@
-//! File system test hooks: a change journal, a simulated full disk and file handle exhaustion.
+//! File system test hooks: a change journal, a count of read bytes, a simulated full disk and file handle exhaustion.
 
 pub(crate) mod full_disk;
 pub(crate) mod handles;
 pub(crate) mod journal;
+pub(crate) mod reads;
 
 use super::*;
 

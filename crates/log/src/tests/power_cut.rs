@@ -1,7 +1,7 @@
 //! Tests power loss at random points in a random workload (L-20…L-27, R-9, F-30, F-31, P-60).
 //!
-//! The workload has appends, transactions, flushes, rolls, compaction, deletions, checkpoints and
-//! restarts. After recovery, the log must have all durable records and no record that was never
+//! The workload has appends, transactions, flushes, rolls, compaction, deletions, checkpoints, resume
+//! points and restarts. After recovery, the log must have all durable records and no record that was never
 //! appended. Its aborted transactions must match the model.
 
 mod following;
@@ -25,6 +25,7 @@ use self::history::{History, LogModel, Transaction};
 use self::promises::{check, read};
 use crate::checkpoint::RECOVERY_POINT;
 use crate::error::AppendError;
+use crate::resume::saver;
 use crate::sys::tests::journal::{self, Disk, Op};
 use crate::tests::batches::marker_batch;
 use crate::{CleanerOptions, Log, LogCleaner, LogConfig, LogDir, LogDirOptions, TailBudget};
@@ -232,7 +233,7 @@ impl Workload {
     fn step(&mut self) {
         let which = self.rng.below(NAMES.len());
         let log = Arc::clone(&self.logs[which]);
-        match self.rng.below(39) {
+        match self.rng.below(45) {
             0..10 => {
                 let pairs = self.pairs();
                 let base = self.append(which, batch(&pairs));
@@ -264,6 +265,10 @@ impl Workload {
                 log.epochs().begin_leadership(next).unwrap();
             }
             35..38 => self.delete_records(which),
+            38..43 => {
+                let shared = dir_of(self).shared();
+                assert!(saver::save(shared, &shared.all_logs(), 0).unwrap());
+            }
             _ => self.reopen(),
         }
         // All records below the recovery point must be durable (L-27).

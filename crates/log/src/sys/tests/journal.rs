@@ -67,7 +67,7 @@ fn note(path: &Path, op: impl FnOnce(usize) -> Op) {
     }
 }
 
-fn path_of(file: &File) -> PathBuf {
+pub(super) fn path_of(file: &File) -> PathBuf {
     fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).unwrap_or_default()
 }
 
