@@ -43,7 +43,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
                 true => interval.min(CONTROLLER_INTERVAL),
                 false => interval,
             };
-            broker.clock.sleep(interval).await;
+            broker.clock.tick(interval).await;
         }
     });
 }

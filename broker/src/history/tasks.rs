@@ -50,7 +50,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 async fn summarise(broker: &Broker) {
     loop {
-        broker.clock.sleep(SUMMARY_INTERVAL).await;
+        broker.clock.tick(SUMMARY_INTERVAL).await;
         data_log::summarise();
     }
 }
@@ -163,9 +163,10 @@ async fn leave_bucket(broker: &Broker) {
     while broker.replicas.tier().is_some() {
         let all = leaving::all(&host);
         if all.is_empty() {
+            let next_check = broker.clock.next_tick(LEAVING_CHECK_INTERVAL);
             let _ = broker
                 .clock
-                .timeout(LEAVING_CHECK_INTERVAL, leaving::may_have_begun(&host))
+                .timeout_at(next_check, leaving::may_have_begun(&host))
                 .await;
             continue;
         }

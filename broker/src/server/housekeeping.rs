@@ -310,7 +310,7 @@ fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let tasks = &broker.tasks;
     tasks.spawn_until("give back memory", shutdown, async move {
         loop {
-            clock.sleep(FREED_MEMORY_CHECK_INTERVAL).await;
+            clock.tick(FREED_MEMORY_CHECK_INTERVAL).await;
             if freed_memory::is_due() && is_pool_stopped(&io.run(freed_memory::give_back).await) {
                 return;
             }
@@ -324,7 +324,7 @@ fn every(broker: &Arc<Broker>, shutdown: &Shutdown, interval: Duration, work: fn
     let broker = Arc::clone(broker);
     tasks.spawn_until("periodic work", shutdown, async move {
         loop {
-            broker.clock.sleep(interval).await;
+            broker.clock.tick(interval).await;
             let on_pool = Arc::clone(&broker);
             if is_pool_stopped(&broker.io.run(move || work(&on_pool)).await) {
                 return;

@@ -41,9 +41,11 @@ pub(super) fn open_security(
         let clock = clock.clone();
         let shutdown = shutdown.clone();
         tasks.spawn("write the audit log", async move {
-            let pause = || shutdown.run_until(clock.sleep(AUDIT_FLUSH_INTERVAL));
+            let pause = || shutdown.run_until(clock.tick(AUDIT_FLUSH_INTERVAL));
             while pause().await.is_some() {
-                flush_audit(&audit).await;
+                if audit.needs_flush() {
+                    flush_audit(&audit).await;
+                }
             }
         });
     }

@@ -33,7 +33,7 @@ pub(super) fn open_tls(
     let config = Arc::new(config.clone());
     tasks.spawn_until("reload certificates", shutdown, async move {
         loop {
-            clock.sleep(interval).await;
+            clock.tick(interval).await;
             if !all.is_empty() {
                 // A controller-only node has no I/O pool.
                 let all = Arc::clone(&all);

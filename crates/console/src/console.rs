@@ -142,7 +142,7 @@ impl Console {
 
     async fn sample_lag(&self) {
         loop {
-            self.node.host.clock.sleep(SAMPLE_INTERVAL).await;
+            self.node.host.clock.tick(SAMPLE_INTERVAL).await;
             let has_groups = self
                 .node
                 .metadata

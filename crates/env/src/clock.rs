@@ -135,6 +135,26 @@ impl Clock {
         self.sleep_until(self.after(time))
     }
 
+    /// Waits until [`Clock::next_tick`].
+    pub fn tick(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
+        self.sleep_until(self.next_tick(interval))
+    }
+
+    /// Returns the next multiple of `interval` since the clock was created. Periodic loops wait for
+    /// it, so that they share the wake-ups of a thread.
+    ///
+    /// The pause is at least half of the interval, because some loops count their checks to measure
+    /// time. On a manual clock, it is the whole interval.
+    pub fn next_tick(&self, interval: Duration) -> Instant {
+        let now = self.instant();
+        let since_start = now.saturating_duration_since(self.start);
+        let passed_ns = since_start.as_nanos().checked_rem(interval.as_nanos());
+        let passed_ns = passed_ns.filter(|_| !self.is_manual());
+        let passed = Duration::from_nanos(passed_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));
+        let pause = interval.saturating_sub(passed).max(interval / 2);
+        now.checked_add(pause).unwrap_or_else(|| now + FAR_FUTURE)
+    }
+
     /// Waits until `deadline`.
     pub fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> + Send + use<> {
         match &self.manual {
@@ -337,6 +357,27 @@ mod tests {
         let waiting = crate::spawn("sleeps", clock.sleep(FAR_FUTURE));
         manual.advance(FAR_FUTURE);
         assert_eq!(waiting.join().await, Some(Ok(())));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn loops_that_start_at_different_times_tick_together() {
+        let clock = Clock::system();
+        let mut ticks_ms = Vec::new();
+        for work_ms in [300, 10, 900, 0, 0] {
+            clock.sleep(Duration::from_millis(work_ms)).await;
+            clock.tick(SECOND).await;
+            ticks_ms.push(clock.monotonic_ms());
+        }
+        assert_eq!(ticks_ms, [1000, 2000, 3400, 4000, 5000]);
+        assert_eq!(clock.next_tick(Duration::ZERO), clock.instant());
+        assert!(clock.tick(Duration::MAX).now_or_never().is_none());
+    }
+
+    #[test]
+    fn a_manual_clock_ticks_after_the_whole_interval() {
+        let (clock, manual) = Clock::manual(0);
+        manual.advance(SECOND / 4);
+        assert_eq!(clock.next_tick(SECOND), clock.after(SECOND));
     }
 
     #[test]

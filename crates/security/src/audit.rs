@@ -149,6 +149,14 @@ impl AuditLog {
         self.0.is_some()
     }
 
+    /// Returns `true` if [`AuditLog::flush`] has something to write.
+    pub fn needs_flush(&self) -> bool {
+        self.0.as_ref().is_some_and(|inner| {
+            let buffer = inner.buffer.lock();
+            !buffer.text.is_empty() || buffer.dropped > 0
+        })
+    }
+
     /// Buffers a line, or counts it as dropped. `details` returns an object without secrets.
     pub fn record(&self, event: AuditEvent, actor: Actor<'_>, details: impl FnOnce() -> Value) {
         let Some(inner) = &self.0 else { return };

@@ -21,7 +21,7 @@ const GENERATION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// `entered` is the generation that this node has joined. An empty node's image has it only after its first snapshot.
 pub(super) async fn stop_if_superseded(quorum: &Quorum, entered: u64, others: &[VoterAddress]) {
     loop {
-        quorum.peers.clock.sleep(GENERATION_CHECK_INTERVAL).await;
+        quorum.peers.clock.tick(GENERATION_CHECK_INTERVAL).await;
         for voter in others {
             let status = fetch_status(&quorum.peers, &voter.address, STATUS_TIMEOUT).await;
             let is_newer = status.is_some_and(|status| {

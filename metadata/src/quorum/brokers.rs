@@ -94,7 +94,7 @@ impl Quorum {
         let mut confirmed = since;
         let mut steady_since = since;
         loop {
-            clock.sleep(timeout.min(CHECK_INTERVAL)).await;
+            clock.tick(timeout.min(CHECK_INTERVAL)).await;
             if self.node.confirm_leadership(None).await.is_err() {
                 continue;
             }

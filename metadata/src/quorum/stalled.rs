@@ -38,14 +38,14 @@ pub(super) async fn watch(quorum: &Quorum, others: &[VoterAddress]) {
     };
     let bridge = async {
         loop {
-            clock.sleep(CHECK_INTERVAL).await;
+            clock.tick(CHECK_INTERVAL).await;
             if !must_pull() {
                 continue;
             }
             let pulls = join_all(others.iter().map(|voter| pull(quorum, &voter.address)));
             let has_ended = async {
                 while must_pull() {
-                    clock.sleep(CHECK_INTERVAL).await;
+                    clock.tick(CHECK_INTERVAL).await;
                 }
             };
             tokio::select! {
@@ -63,7 +63,7 @@ async fn measure(quorum: &Quorum) {
     let stall = &quorum.node.stall;
     let mut last = None;
     loop {
-        quorum.peers.clock.sleep(CHECK_INTERVAL).await;
+        quorum.peers.clock.tick(CHECK_INTERVAL).await;
         let write = quorum.node.write_in_progress();
         let was_hanging = stall.is_hanging();
         stall.set_length(match write {
@@ -117,7 +117,7 @@ async fn pull(quorum: &Quorum, address: &str) {
 /// Gives up the controller's role if the other voters can form a majority. Runs until cancelled.
 async fn step_down(quorum: &Quorum, others: &[VoterAddress]) {
     loop {
-        quorum.peers.clock.sleep(CHECK_INTERVAL).await;
+        quorum.peers.clock.tick(CHECK_INTERVAL).await;
         let leads = matches!(quorum.node.leadership(), Leadership::Here(_));
         if !leads || quorum.node.stall.length() < STEP_DOWN_AFTER {
             continue;

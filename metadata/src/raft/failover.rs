@@ -92,10 +92,8 @@ impl RaftNode {
     async fn follow(&self, leader: &PeerClient, known: &RaftMetrics<TypeConfig>) {
         let ended = async {
             while ping(leader, PROBE_TIMEOUT).await.is_ok() {
-                let ended = self
-                    .peers
-                    .clock
-                    .timeout(PING_INTERVAL, leader.disconnected());
+                let clock = &self.peers.clock;
+                let ended = clock.timeout_at(clock.next_tick(PING_INTERVAL), leader.disconnected());
                 if ended.await.is_ok() {
                     break;
                 }

@@ -48,7 +48,7 @@ impl Balancer {
             .spawn_until("measure the traffic", shutdown, async move {
                 while balancer.host.config.get().is_in_cluster() {
                     balancer.sample_traffic();
-                    balancer.host.clock.sleep(SAMPLE_INTERVAL).await;
+                    balancer.host.clock.tick(SAMPLE_INTERVAL).await;
                 }
             });
     }

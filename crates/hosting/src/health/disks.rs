@@ -28,7 +28,7 @@ pub(super) async fn watch(host: &Host) {
     let mut hysteresis_by_fault = vec![[Hysteresis::default(); 2]; dirs.len()];
     loop {
         let began = host.clock.instant();
-        host.clock.sleep(interval).await;
+        host.clock.tick(interval).await;
         // A longer sleep means that the whole process was paused.
         let elapsed_ms = host.clock.since(began).min(2 * interval).as_millis() as i64;
         let timeout_ms = host.config.get().strandline.disk_timeout_ms;
@@ -75,7 +75,7 @@ fn log_hangs(before: &[DirVerdict], now: &[DirVerdict], timeout_ms: i64) {
 pub(super) async fn probe(host: &Host) {
     let probe = async |dir: &Arc<LogDir>| {
         loop {
-            host.clock.sleep(PROBE_INTERVAL).await;
+            host.clock.tick(PROBE_INTERVAL).await;
             let dir = Arc::clone(dir);
             // An error means that the broker is stopping.
             let _ = host.io.run(move || DiskWatch::of(&dir).probe()).await;

@@ -31,7 +31,7 @@ pub(super) async fn watch(host: &Host, peer_brokers: &dyn PeerBrokers) {
     let holds_isrs = &broker_context.health.holds_isrs;
     let mut was_silent = false;
     loop {
-        host.clock.sleep(CHECK_INTERVAL).await;
+        host.clock.tick(CHECK_INTERVAL).await;
         let others = broker_context.others();
         let is_silent = others.iter().all(|id| peer_brokers.is_silent(*id))
             && (failures > 0 || has_followers(host));

@@ -29,7 +29,8 @@ pub(super) async fn run(host: &Host, peer_brokers: &dyn PeerBrokers) {
     let mut logged = Vec::new();
     let refusals = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     loop {
-        let _ = host.clock.timeout(CHECK_INTERVAL, verdicts.changed()).await;
+        let next_check = host.clock.next_tick(CHECK_INTERVAL);
+        let _ = host.clock.timeout_at(next_check, verdicts.changed()).await;
         let verdict = verdicts.borrow_and_update().clone();
         is_disk_confirmed = verdict.dirs.iter().any(|dir| dir.is_bad())
             && (is_disk_confirmed || confirm_disk_fault(host, peer_brokers).await);

@@ -73,7 +73,7 @@ pub(super) async fn watch(host: &Host) {
     let broker_context = host.replicas.broker_context();
     let mut symptoms = StoreSymptoms::default();
     loop {
-        host.clock.sleep(CHECK_INTERVAL).await;
+        host.clock.tick(CHECK_INTERVAL).await;
         let (has_failed, is_silent) = symptoms.observe(tier.bucket().activity());
         // A broker locks the bucket until it has checked it, which may be after its start.
         let has_sign = has_failed || is_silent || tier.is_locked();
@@ -124,7 +124,7 @@ pub(super) async fn compare(host: &Host, peer_brokers: &dyn PeerBrokers) {
     };
     let mut next_survey = host.clock.instant();
     loop {
-        host.clock.sleep(CHECK_INTERVAL).await;
+        host.clock.tick(CHECK_INTERVAL).await;
         let is_down = host.replicas.broker_context().pressures().store == Store::Down;
         let now_ms = host.clock.monotonic_ms();
         down_since_ms = is_down.then(|| down_since_ms.unwrap_or(now_ms));

@@ -120,7 +120,7 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
         {
             tracing::debug!(%error, "cannot end an undo window");
         }
-        host.clock.sleep(INTERVAL).await;
+        host.clock.tick(INTERVAL).await;
     }
 }
 
@@ -194,7 +194,7 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
     let warnings = Throttle::new(60_000);
     let mut pause = INTERVAL;
     loop {
-        host.clock.sleep(pause).await;
+        host.clock.tick(pause).await;
         let image = metadata.image();
         let keys = image
             .undo()

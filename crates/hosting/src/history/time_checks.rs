@@ -69,6 +69,6 @@ pub(super) async fn run(host: &Host, source: Option<Source>) {
                 }
             }
         }
-        host.clock.sleep(pause).await;
+        host.clock.tick(pause).await;
     }
 }

@@ -36,7 +36,7 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
     let mut surveys = Periodic::default();
     let clock = &host.clock;
     loop {
-        clock.sleep(CHECK_INTERVAL).await;
+        clock.tick(CHECK_INTERVAL).await;
         let interval_ms = host.config.survey_interval_ms();
         let now = snapshot::now(clock);
         surveys.start(now.wall_ms);

@@ -78,11 +78,14 @@ pub(super) async fn watch(host: &Host, findings: &Findings) {
             false => INTERVAL,
         };
         leaders.send(round.requests);
-        let renew_at = host.clock.after(IDLE_INTERVAL);
+        // The ticks can come slightly less than their interval after this point.
+        let renew_at = host.clock.after(IDLE_INTERVAL - SHORT_INTERVAL);
         loop {
             leaders.take_answers(interval).await;
             let of = host.clone();
-            let is_due = round.is_pressed || host.clock.instant() >= renew_at;
+            // Without logs to measure, a check costs no more than a look at the usage.
+            let is_cheap = round.logs == 0 && !round.can_fill_quickly;
+            let is_due = is_cheap || round.is_pressed || host.clock.instant() >= renew_at;
             if is_due
                 || !host
                     .io

@@ -32,6 +32,8 @@ use crate::tiering::disk_watermark::backlogs::Backlogs;
 use crate::tiering::{demand, disk_pressure, local_retention, outage, snapshot};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval while the disks have space. `disk_pressure.rs` measures them, and ends this wait.
+const CALM_INTERVAL: Duration = Duration::from_secs(30);
 /// A backlog may last this long before it counts, in ms.
 const GRACE_MS: i64 = 30_000;
 /// The same for dropping, once the disk is halfway from its watermark to full.
@@ -71,13 +73,30 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 
 impl Watermark {
     async fn watch_disks(self: &Arc<Self>) {
+        let clock = &self.host.clock;
+        let mut interval = CHECK_INTERVAL;
         loop {
             let woken = self.disk_pressure.needs_space.notified();
-            let _ = self.host.clock.timeout(CHECK_INTERVAL, woken).await;
+            let is_woken = clock
+                .timeout_at(clock.next_tick(interval), woken)
+                .await
+                .is_ok();
             let this = Arc::clone(self);
             // The pool logs a panic.
             let _ = self.host.io.run(move || this.check()).await;
+            interval = match is_woken || self.is_acting() {
+                true => CHECK_INTERVAL,
+                false => CALM_INTERVAL,
+            };
         }
+    }
+
+    /// Returns `true` if the last check has left a state that a later one must end.
+    fn is_acting(&self) -> bool {
+        let pressures = self.host.replicas.broker_context().pressures();
+        pressures.is_above_watermark
+            || self.tier.metrics().refusing_partitions.get() > 0
+            || !self.droppable.lock().is_empty()
     }
 
     fn check(&self) {

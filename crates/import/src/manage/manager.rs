@@ -40,7 +40,7 @@ impl Manager {
         let warnings = Throttle::new(WARNING_MS);
         let mut healthy_ms = clock.monotonic_ms();
         loop {
-            clock.sleep(pause).await;
+            clock.tick(pause).await;
             let began = clock.instant();
             let mut trouble = None;
             let mut since_ms = i64::MAX;

@@ -92,9 +92,9 @@ impl<'h> Leaders<'h> {
         }
     }
 
-    /// Drives the requests for `time`.
-    pub(super) async fn take_answers(&mut self, time: Duration) {
-        let end = self.host.clock.after(time);
+    /// Drives the requests until the next tick of `interval`.
+    pub(super) async fn take_answers(&mut self, interval: Duration) {
+        let end = self.host.clock.next_tick(interval);
         loop {
             tokio::select! {
                 () = self.host.clock.sleep_until(end) => return,
