@@ -21,6 +21,7 @@ mod deleted_topics;
 mod ends;
 mod expected;
 mod history;
+mod idle_partitions;
 mod in_sync_replicas;
 mod invariants;
 mod late_commits;

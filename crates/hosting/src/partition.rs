@@ -9,6 +9,7 @@
 mod append_room;
 pub(crate) mod broker_context;
 pub(crate) mod chain;
+pub(crate) mod changed;
 pub(crate) mod client_load;
 pub(crate) mod copies;
 mod error;
@@ -38,6 +39,7 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 use crate::partition::append_room::AppendRoom;
 use crate::partition::broker_context::BrokerContext;
 use crate::partition::chain::Chain;
+use crate::partition::changed::{Armed, Scanner};
 use crate::partition::fenced_log::FencedLog;
 use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
@@ -60,6 +62,7 @@ pub struct Partition {
     config: ArcSwap<TopicConfig>,
     settings: ArcSwap<TopicSettings>,
     setting_changes: Mutex<()>,
+    pub(crate) armed: Armed,
     /// Whether the leader may lack committed records, according to the metadata.
     pub(crate) is_after_unclean_election: AtomicBool,
     /// Tombstones below this offset may have expired with a shorter `delete.retention.ms` than today's.
@@ -106,6 +109,7 @@ impl Partition {
             settings: ArcSwap::new(Arc::clone(&settings)),
             was_empty_before_compaction: AtomicBool::new(false),
             setting_changes: Mutex::default(),
+            armed: Armed::default(),
             is_after_unclean_election: AtomicBool::new(image.unclean_epoch().is_some()),
             replica: Mutex::new(replica),
             role_changes: Mutex::default(),
@@ -258,6 +262,19 @@ impl Partition {
     /// Makes the scheduler look at this partition before its next scan.
     pub fn ask_for(&self, kind: Kind) {
         self.broker_context.urgent_work.add(kind, self.identity());
+    }
+
+    /// Makes the next scans for tiering and for ISR changes visit this partition.
+    pub(crate) fn note_change(&self) {
+        for scanner in Scanner::ALL {
+            self.note_change_for(scanner);
+        }
+    }
+
+    pub(crate) fn note_change_for(&self, scanner: Scanner) {
+        if self.armed.disarm(scanner) {
+            self.broker_context.changed.add(scanner, self.identity());
+        }
     }
 
     /// Keeps data for a kind of work until the role ends, and returns the data that is no longer kept.
@@ -414,6 +431,7 @@ impl Partition {
             // H-7: the leader's request for a full copy may have arrived before these settings.
             self.replica().unconfirm();
         }
+        self.note_change();
         self.note_end_of_tiering();
     }
 
@@ -484,6 +502,7 @@ impl Partition {
     pub(crate) fn notify_waiters(&self, mut replica: MutexGuard<'_, Replica>) {
         let written = self.log.written_end_offset();
         let committed = self.log.high_watermark();
+        self.note_change();
         let reached = replica
             .waiters()
             .map(|waiters| waiters.take_reached(written, committed));

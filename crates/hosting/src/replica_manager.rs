@@ -8,7 +8,7 @@ mod stopping;
 pub(crate) use restoring::Queued;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -56,6 +56,16 @@ struct HostedTopic {
 struct Index {
     by_name: HashMap<TopicName, Arc<HostedTopic>>,
     names: HashMap<TopicId, TopicName>,
+}
+
+/// Identifies the hosted partitions with their roles, settings and metadata. The default is no real version.
+#[derive(Debug, Default)]
+pub(crate) struct Version(Weak<Index>);
+
+impl PartialEq for Version {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.ptr_eq(&other.0)
+    }
 }
 
 /// The local effects of a metadata change.
@@ -107,6 +117,8 @@ pub struct ReplicaManager {
     log_dirs: Arc<LogDirs>,
     tier: Option<Arc<RemoteTier>>,
     index: ArcSwap<Index>,
+    /// The last version in which each followed partition had a live leader.
+    fully_led: Mutex<Version>,
     /// Serializes changes of `index`.
     changing: Mutex<()>,
     /// Partitions whose local log may be incomplete.
@@ -154,6 +166,7 @@ impl ReplicaManager {
             log_dirs,
             tier,
             index: ArcSwap::default(),
+            fully_led: Mutex::default(),
             changing: Mutex::new(()),
             restoring: Mutex::new(restoring),
             restore_queued: Notify::new(),
@@ -207,6 +220,11 @@ impl ReplicaManager {
 
     pub(crate) fn broker_context(&self) -> &Arc<BrokerContext> {
         &self.broker_context
+    }
+
+    /// Returns the current version. Each applied image and each restored partition makes a new one.
+    pub(crate) fn version(&self) -> Version {
+        Version(Arc::downgrade(&self.index.load()))
     }
 
     /// Applies a metadata image to the partitions. Blocks on the disk. Calls are serialized.

@@ -27,3 +27,4 @@ pub(crate) mod upload;
 
 pub use snapshot::is_due;
 pub use turn::{TierTurn, take_one_turn};
+pub use turns::Turns;

@@ -1,6 +1,7 @@
 //! A partition's background work. The scheduler runs it by the rules of `crates/partition/src/work.rs`.
 
 pub(crate) mod scheduler;
+pub(crate) mod visits;
 
 use strandline_env::Shutdown;
 use strandline_metadata::Metadata;

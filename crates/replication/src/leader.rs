@@ -275,6 +275,17 @@ impl LeaderState {
         followers.filter(|follower| self.partition.isr.contains(&follower.id))
     }
 
+    /// Returns `true` if all replicas are in sync and have the whole log. Until an append, a fetch or
+    /// an update, there is then no proposal and no stuck follower, however much time passes.
+    pub fn is_settled(&self, log_end: Offset) -> bool {
+        let is_complete = |follower: &Follower| {
+            follower.written_end >= log_end && self.partition.isr.contains(&follower.id)
+        };
+        self.followers.iter().all(is_complete)
+            && self.maybe_in_sync.is_empty()
+            && self.partition.eligible.is_empty()
+    }
+
     /// Returns the ISR change to request, if any. After a proposal, returns `None` until
     /// [`Self::update`] or [`Self::refused`] is called.
     pub fn propose(

@@ -14,11 +14,11 @@ use crate::tests::model::plan::{PLAIN, TOPICS};
 use crate::tests::model::situations::{SETUP, plain_record, world_of, write};
 use crate::tests::model::world::World;
 
-const OTHER: BrokerId = BrokerId(77);
+pub(super) const OTHER: BrokerId = BrokerId(77);
 const TOPIC_CONFIG: i8 = 2;
 
 /// Produces one record and returns the error code.
-async fn produce(world: &World, acks: i16) -> i16 {
+pub(super) async fn produce(world: &World, acks: i16) -> i16 {
     produce_within(world, acks, 60_000).await
 }
 
@@ -37,7 +37,7 @@ async fn produce_within(world: &World, acks: i16, timeout_ms: i32) -> i16 {
 }
 
 /// Assigns the partition to two brokers and sets its ISR.
-async fn replicate(world: &World, image: &Image, in_sync: Vec<BrokerId>) -> Image {
+pub(super) async fn replicate(world: &World, image: &Image, in_sync: Vec<BrokerId>) -> Image {
     let replicas = vec![world.broker().node_id, OTHER];
     change_partition(world, image, TOPICS[PLAIN], |change| {
         change.replicas = Some(replicas.into());

@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use crate::disks::unsettled_replicas::UnsettledReplicas;
 use crate::health::state::HealthState;
+use crate::partition::changed::Changed;
 use crate::partition::client_load::ClientLoad;
 use crate::partition::copies::Copies;
 use crate::partition::produce_throttle::ProduceThrottle;
@@ -34,6 +35,7 @@ pub(crate) struct BrokerContext {
     pub(crate) isr: IsrSignals,
     pub(crate) client_load: ClientLoad,
     pub(crate) urgent_work: UrgentWork,
+    pub(crate) changed: Changed,
     pub(crate) produce_throttle: ProduceThrottle,
     /// The tasks that measure a pressure write it here. Take no other lock while holding this one.
     pub(crate) pressures: Mutex<Pressures>,
@@ -78,6 +80,7 @@ impl BrokerContext {
             isr: IsrSignals::default(),
             client_load: ClientLoad::default(),
             urgent_work: UrgentWork::default(),
+            changed: Changed::default(),
             produce_throttle: ProduceThrottle::default(),
             pressures: Mutex::default(),
             second_clock: SecondClock::default(),

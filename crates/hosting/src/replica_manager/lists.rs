@@ -57,6 +57,19 @@ impl ReplicaManager {
             .collect()
     }
 
+    /// Returns the led and followed partitions of the topics that may compact in the bucket.
+    pub(crate) fn compacted_in_bucket(&self) -> Vec<Arc<Partition>> {
+        let topics = self.index.load();
+        let mut found = Vec::new();
+        for topic in topics.by_name.values() {
+            if TopicConfig::compacts_in_bucket(&topic.overrides) {
+                let led = topic.partitions.values().flatten();
+                found.extend(led.chain(topic.followed.values()).cloned());
+            }
+        }
+        found
+    }
+
     /// Returns the leader partitions of topics whose settings match `wanted`. Checks only one
     /// partition per topic, to avoid touching the memory of thousands of idle partitions.
     pub(crate) fn led_matching(

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use strandline_metadata::ReplicaEnd;
+use strandline_metadata::{PartitionImage, ReplicaEnd};
 use strandline_types::{BrokerId, TopicId, TopicPartition};
 
-use crate::partition::PartitionError;
+use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::ReplicaManager;
 use crate::replication::damage;
 use crate::replication::follower::Follower;
@@ -19,23 +19,38 @@ impl ReplicaManager {
     ///
     /// Offline logs are omitted, because they may hold more records than can be read now.
     pub(crate) fn leaderless_log_ends(&self) -> Vec<ReplicaEnd> {
-        let topics = self.index.load();
         let mut ends = Vec::new();
-        for topic in topics.by_name.values() {
+        self.visit_leaderless(|partition, image| {
+            if !partition.log.is_offline() {
+                ends.push(Follower::of(partition).end(image.partition_epoch));
+            }
+        });
+        ends
+    }
+
+    /// Visits the followed partitions without a live leader. If there are none, only new metadata
+    /// causes another search.
+    fn visit_leaderless(&self, mut visit: impl FnMut(&Partition, &PartitionImage)) {
+        let version = self.version();
+        if *self.fully_led.lock() == version {
+            return;
+        }
+        let mut is_fully_led = true;
+        for topic in self.index.load().by_name.values() {
             for (index, partition) in &topic.followed {
-                let Some(image) = topic.image.partition(*index) else {
-                    continue;
-                };
-                if !image
-                    .leader
-                    .is_some_and(|id| self.broker_context.is_alive(id))
-                    && !partition.log.is_offline()
+                if let Some(image) = topic.image.partition(*index)
+                    && !image
+                        .leader
+                        .is_some_and(|id| self.broker_context.is_alive(id))
                 {
-                    ends.push(Follower::of(partition).end(image.partition_epoch));
+                    is_fully_led = false;
+                    visit(partition, image);
                 }
             }
         }
-        ends
+        if is_fully_led && self.version() == version {
+            *self.fully_led.lock() = version;
+        }
     }
 
     /// Returns the partitions that are offline because logs were lost, each with what it waits for.
@@ -94,22 +109,13 @@ impl ReplicaManager {
     pub(crate) fn leaderless_partitions(&self) -> (usize, BTreeSet<BrokerId>) {
         let mut partitions = 0;
         let mut awaited = BTreeSet::new();
-        for topic in self.index.load().by_name.values() {
-            for image in topic
-                .followed
-                .keys()
-                .filter_map(|index| topic.image.partition(*index))
-            {
-                let members = image.isr.iter().chain(image.eligible());
-                let has_leader = image
-                    .leader
-                    .is_some_and(|id| self.broker_context.is_alive(id));
-                if !has_leader && members.clone().next().is_some() {
-                    partitions += 1;
-                    awaited.extend(members);
-                }
+        self.visit_leaderless(|_, image| {
+            let members = image.isr.iter().chain(image.eligible());
+            if members.clone().next().is_some() {
+                partitions += 1;
+                awaited.extend(members);
             }
-        }
+        });
         (partitions, awaited)
     }
 

@@ -7,12 +7,18 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_env::Shutdown;
+use strandline_metadata::AlterPartition;
 use strandline_telemetry::Throttle;
+use strandline_types::BrokerId;
 
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::partition::changed::Scanner;
 use crate::repair::report;
+use crate::replica_manager::ReplicaManager;
 use crate::replication::leader::Leader;
+use crate::tiering::snapshot;
+use crate::work::visits::{MAX_PERIOD_MS, Visits};
 
 /// Maximum time between checks of the followers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,6 +33,65 @@ const REPORTS_PER_WARNING: u32 = 20;
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between warnings about partitions without a leader, in ms.
 const NO_LEADER_WARNING_INTERVAL_MS: i64 = 30_000;
+
+/// Finds the ISRs that must change. Skips the partitions whose replicas all have the whole log.
+#[derive(Debug)]
+pub struct Checks(Visits);
+
+/// The result of [`Checks::run`].
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// The number of checked partitions.
+    pub checked: usize,
+    /// The changes to request.
+    pub proposals: Vec<AlterPartition>,
+    /// The partition of each proposal.
+    partitions: Vec<Arc<Partition>>,
+    /// The followers that the proposals remove.
+    lagging: BTreeSet<BrokerId>,
+}
+
+impl Default for Checks {
+    fn default() -> Self {
+        Self(Visits::new(
+            Scanner::Isr,
+            ReplicaManager::led_and_replicated,
+        ))
+    }
+}
+
+impl Checks {
+    /// Checks the partitions that may need a change. The caller must request the proposed ones.
+    pub fn run(&mut self, host: &Host) -> Findings {
+        let Self(visits) = self;
+        // Kafka checks all partitions this often.
+        let period_ms = (host.replicas.broker_context().max_lag_ms() / 2).min(MAX_PERIOD_MS);
+        let mut findings = Findings::default();
+        for partition in visits.next(&host.replicas, snapshot::now(&host.clock), period_ms) {
+            findings.checked += 1;
+            check_stuck_follower(&partition);
+            let leader = Leader::of(&partition);
+            // A fetch may settle the partition at any time, so this precedes the last check.
+            if !is_settled(&partition) {
+                visits.repeat(&partition);
+            }
+            if let Some(proposal) = leader.propose_isr() {
+                findings.lagging.extend(leader.leaving(&proposal));
+                findings.proposals.push(proposal);
+                findings.partitions.push(partition);
+            }
+        }
+        findings
+    }
+}
+
+fn is_settled(partition: &Partition) -> bool {
+    let replica = partition.replica();
+    let log_end = partition.log.log_end_offset();
+    replica
+        .term()
+        .is_none_or(|term| term.isr.is_settled(log_end))
+}
 
 /// Starts the task, which runs until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
@@ -70,7 +135,7 @@ async fn log_absent_leaders(host: &Host) {
     let lines = Throttle::new(NO_LEADER_WARNING_INTERVAL_MS);
     let mut has_waited = false;
     loop {
-        host.clock.sleep(LEADER_CHECK_INTERVAL).await;
+        host.clock.tick(LEADER_CHECK_INTERVAL).await;
         let (partitions, awaited) = host.replicas.leaderless_partitions();
         if has_waited && partitions > 0 && lines.pass(host.clock.monotonic_ms()).is_some() {
             tracing::warn!(
@@ -149,35 +214,33 @@ fn check_stuck_follower(partition: &Partition) {
 
 async fn work(host: &Host) {
     let broker_context = host.replicas.broker_context();
-    let mut next_report = host.clock.after(CHECK_INTERVAL);
+    let mut next_report = host.clock.next_tick(CHECK_INTERVAL);
     let mut waits = 0;
     let mut has_reported = false;
+    let mut checks = Checks::default();
     loop {
         let changed = broker_context.isr.may_change.notified();
-        let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
+        let is_woken = host.clock.timeout_at(next_report, changed).await.is_ok();
         // Report at a fixed interval, no matter how often followers wake this loop.
-        if host.clock.instant() >= next_report {
+        if !is_woken || host.clock.instant() >= next_report {
             report_ends(host, &mut waits, &mut has_reported).await;
             report_failed(host).await;
             raise_missing_epochs(host).await;
             count_strays(host).await;
-            next_report = host.clock.after(CHECK_INTERVAL);
+            next_report = host.clock.next_tick(CHECK_INTERVAL);
         }
-        host.clock.sleep(BATCH_DELAY).await;
+        if is_woken {
+            host.clock.sleep(BATCH_DELAY).await;
+        }
         if broker_context.health.holds_isrs.load(Ordering::Relaxed) {
             continue;
         }
-        let mut partitions = Vec::new();
-        let mut proposals = Vec::new();
-        let mut lagging = BTreeSet::new();
-        for partition in host.replicas.led_and_replicated() {
-            check_stuck_follower(&partition);
-            if let Some(proposal) = Leader::of(&partition).propose_isr() {
-                lagging.extend(Leader::of(&partition).leaving(&proposal));
-                proposals.push(proposal);
-                partitions.push(Arc::clone(&partition));
-            }
-        }
+        let Findings {
+            proposals,
+            partitions,
+            lagging,
+            ..
+        } = checks.run(host);
         if proposals.is_empty() {
             continue;
         }

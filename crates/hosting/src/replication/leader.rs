@@ -8,6 +8,7 @@ use strandline_metadata::AlterPartition;
 use strandline_replication::{LeaderState, ReplicaFetch, must_confirm_leadership};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
+use crate::partition::changed::Scanner;
 use crate::partition::{Partition, PartitionError};
 use crate::tiering::entry;
 
@@ -60,6 +61,9 @@ impl<'p> Leader<'p> {
             .is_some_and(|term| term.isr.fetched(&fetch))
         {
             return Err(PartitionError::NotLeader);
+        }
+        if offset < fetch.leader_end {
+            self.partition.note_change_for(Scanner::Isr);
         }
         let is_in_sync = replica.members().in_sync.contains(&from);
         if let Some(term) = replica.term().filter(|_| !is_in_sync) {

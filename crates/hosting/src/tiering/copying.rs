@@ -166,7 +166,7 @@ impl Work for Copying {
     }
 
     async fn scan(&mut self) -> Scan {
-        let mut partitions = self.host.replicas.led_and_followed();
+        let mut partitions = self.host.replicas.compacted_in_bucket();
         let mut scan = Scan {
             checked: partitions.len(),
             due: Vec::new(),

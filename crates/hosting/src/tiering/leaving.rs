@@ -105,6 +105,7 @@ impl Leaving {
             Leave::Purge => {
                 partition.configure(None);
                 partition.with_progress(self.epoch, |progress| progress.may_purge = true);
+                partition.note_change();
                 partition.watchers.wake();
             }
         }

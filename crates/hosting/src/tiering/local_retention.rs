@@ -14,9 +14,14 @@ use crate::tiering::snapshot;
 /// `log.retention.check.interval.ms`.
 pub fn apply(partition: &Partition, now_ms: i64) -> Result<(), LogError> {
     let highest = highest_tiered_offset(partition).min(Some(unpinned(partition, Offset::MAX) - 1));
-    retain(partition, now_ms, |now_ms| {
+    let active_base = partition.log.segments().active_base_offset();
+    let result = retain(partition, now_ms, |now_ms| {
         partition.log.retention().apply(now_ms, highest)
-    })
+    });
+    if partition.log.segments().active_base_offset() != active_base {
+        partition.note_change();
+    }
+    result
 }
 
 /// Lowers the end of the records that may go, if the repair of an object needs some of them (H-14).
@@ -102,6 +107,7 @@ fn note_deleted(partition: &Partition, outcome: RetentionOutcome) {
         let segments = outcome.deleted_segments;
         let bytes = outcome.deleted_bytes;
         tracing::debug!(partition = %partition.id, segments, bytes, "local segments deleted");
+        partition.note_change();
         partition.watchers.wake();
     }
 }

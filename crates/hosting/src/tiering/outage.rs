@@ -111,6 +111,7 @@ pub(super) fn roll_for_dropping(partition: &Partition) {
     if active.bytes >= MIN_ROLL_BYTES && droppable_end(partition).is_some() {
         // This fails only if the log is closed.
         let _ = partition.log.appender().roll(partition.clock.now_ms());
+        partition.note_change();
     }
 }
 

@@ -1,5 +1,5 @@
-//! Collects the inputs of a tiering decision. The scheduler does this for all partitions at each
-//! scan, so it must be cheap.
+//! Collects the inputs of a tiering decision. The scheduler does this for all active partitions at
+//! each scan, so it must be cheap.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -8,7 +8,7 @@ use strandline_env::Clock;
 use strandline_log::Log;
 use strandline_partition::Now;
 use strandline_partition::tiering::{
-    self as plan, ChainState, LogState, Settings, State, Untiered,
+    self as plan, ChainState, LogState, Progress, Settings, State, Untiered,
 };
 use strandline_tiering::RemotePartition;
 use strandline_types::{LeaderEpoch, Offset};
@@ -24,6 +24,42 @@ const MIN_ERASING_SWEEP_MS: i64 = 60_000;
 pub fn is_due(partition: &Partition) -> bool {
     let now = now(&partition.clock);
     current(partition, now).is_some_and(|state| plan::is_due(&state, now))
+}
+
+/// When a partition needs its next turn, unless it changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outlook {
+    Due,
+    /// It may need one before the end of the period.
+    Soon,
+    Idle,
+}
+
+/// Asks the rules about `now` and about `period_end`. Work that is due stays due as time passes, so
+/// the second answer covers the whole period.
+pub(super) fn outlook(partition: &Partition, now: Now, period_end: Now) -> Outlook {
+    let Some(mut state) = current(partition, now) else {
+        return Outlook::Idle;
+    };
+    if plan::is_due(&state, now) {
+        return Outlook::Due;
+    }
+    if let Some(chain) = state
+        .chain
+        .as_mut()
+        .filter(|chain| chain.has_pending_deletes)
+        && let Some(remote) = partition.chain().get()
+    {
+        chain.has_due_deletes = remote.retention().has_due_deletes(period_end.wall_ms);
+        chain.has_deleted_due = has_deleted_due(&remote, &state.progress, period_end.wall_ms);
+    }
+    // The log cleaner reports no roll.
+    let may_roll =
+        state.untiered.first_append_ms.is_some() && partition.config().cleanup_policy.compact;
+    match may_roll || plan::is_due(&state, period_end) {
+        true => Outlook::Soon,
+        false => Outlook::Idle,
+    }
 }
 
 /// Returns the state of the current term, if there is one and the broker has a cold tier.
@@ -69,12 +105,16 @@ pub(super) fn take(
     if let Some(remote) = remote
         && let Some(chain) = state.chain.as_mut().filter(|chain| chain.has_due_deletes)
     {
-        let view = remote.view();
-        let since = state.progress.deleted_by_ms + 1..=now.wall_ms;
-        let mut pending = view.manifest().pending_deletes.iter();
-        chain.has_deleted_due = !pending.any(|delete| since.contains(&delete.due_ms));
+        chain.has_deleted_due = has_deleted_due(&remote, &state.progress, now.wall_ms);
     }
     Some(state)
+}
+
+fn has_deleted_due(remote: &RemotePartition, progress: &Progress, now_ms: i64) -> bool {
+    let view = remote.view();
+    let since = progress.deleted_by_ms + 1..=now_ms;
+    let mut pending = view.manifest().pending_deletes.iter();
+    !pending.any(|delete| since.contains(&delete.due_ms))
 }
 
 /// Returns [`LogState::needs_cuts`]. This visits all producers, which is too slow for a scan.

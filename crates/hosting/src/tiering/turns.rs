@@ -14,21 +14,30 @@ use strandline_types::LeaderEpoch;
 use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
+use crate::partition::changed::Scanner;
 use crate::repair::report;
+use crate::replica_manager::ReplicaManager;
+use crate::tiering::snapshot::Outlook;
 use crate::tiering::turn::TierTurn;
 use crate::tiering::upload::LARGE_BYTES;
 use crate::tiering::{demand, fencing, lag, snapshot};
 use crate::work::scheduler::{Job, Scan, Work};
+use crate::work::visits::{MAX_PERIOD_MS, Visits};
 
-pub(crate) struct Turns {
+/// Finds the due turns, and runs them.
+#[derive(Debug)]
+pub struct Turns {
     host: Host,
+    visits: Visits,
     uploads: Arc<Mutex<Uploads>>,
 }
 
 impl Turns {
-    pub(crate) fn new(host: &Host) -> Self {
+    /// Creates the work. A broker must have only one.
+    pub fn new(host: &Host) -> Self {
         Self {
             host: host.clone(),
+            visits: Visits::new(Scanner::Tiering, ReplicaManager::led),
             uploads: Arc::default(),
         }
     }
@@ -74,11 +83,27 @@ impl Work for Turns {
     }
 
     async fn scan(&mut self) -> Scan {
-        let mut led = self.host.replicas.led();
+        if self.host.log_dirs.all().iter().any(|dir| dir.is_full()) {
+            // A full disk ends the delays of uploads and deletions.
+            self.visits.end_period();
+        }
+        let now = snapshot::now(&self.host.clock);
+        let mut led = self.visits.next(&self.host.replicas, now, MAX_PERIOD_MS);
         let checked = led.len();
-        // Only a turn can show that the failures are over.
         led.retain(|partition| {
-            snapshot::is_due(partition) || partition.failure(Kind::Tiering).is_some()
+            let outlook = match partition.failure(Kind::Tiering) {
+                // Only a turn can show that the failures are over.
+                Some(_) => Outlook::Due,
+                None => snapshot::outlook(
+                    partition,
+                    snapshot::now(&partition.clock),
+                    self.visits.period_end(),
+                ),
+            };
+            if outlook != Outlook::Idle {
+                self.visits.repeat(partition);
+            }
+            outlook == Outlook::Due
         });
         let lags: Vec<_> = led
             .iter()

@@ -8,7 +8,7 @@
 //! must then end by itself. A panic is logged, and counts as a failure.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -108,27 +108,27 @@ impl<W: Work> Scheduler<W> {
         let interval = self.work.interval();
         let clock = &host.clock;
         let urgent_work = &host.replicas.broker_context().urgent_work;
-        let mut next_scan = clock.after(interval.unwrap_or_default());
+        let mut next_scan = clock.next_tick(interval.unwrap_or_default());
         loop {
             let room = self.start_jobs();
             let recoveries = self.lane.recoveries();
             tokio::select! {
                 keys = urgent_work.next(W::KIND) => keys.into_iter().for_each(|key| self.look_at(key)),
                 () = clock.sleep_until(next_scan), if interval.is_some() => {
-                    next_scan = clock.after(self.scan().await);
+                    next_scan = self.scan().await;
                 }
                 () = clock.sleep(PAUSE_CHECK), if room.is_pausing => {}
                 Some((partition, outcome)) = self.running.next() => self.end(&partition, &outcome),
             }
             // The partitions whose backoffs have ended get in line before the next job starts.
             if recoveries != self.lane.recoveries() && interval.is_some() {
-                next_scan = clock.after(self.scan().await);
+                next_scan = self.scan().await;
             }
         }
     }
 
-    /// Queues the partitions that are due, and returns the pause until the next scan.
-    async fn scan(&mut self) -> Duration {
+    /// Queues the partitions that are due, and returns the time of the next scan.
+    async fn scan(&mut self) -> Instant {
         let mut took = Duration::ZERO;
         let Scan { due, checked } = {
             let mut scan = std::pin::pin!(self.work.scan());
@@ -143,7 +143,11 @@ impl<W: Work> Scheduler<W> {
         for (partition, need) in due {
             self.offer(&partition, need);
         }
-        scan_pause(self.work.interval().unwrap_or_default(), took, checked)
+        let interval = self.work.interval().unwrap_or_default();
+        match scan_pause(interval, took, checked) {
+            pause if pause > interval => self.host.clock.after(pause),
+            _ => self.host.clock.next_tick(interval),
+        }
     }
 
     fn look_at(&mut self, key: Key) {
@@ -206,6 +210,8 @@ impl<W: Work> Scheduler<W> {
             .end(key, replica.jobs(kind), outcome, now_ms, random);
         let failure = replica.jobs(kind).and_then(|jobs| jobs.failure(kind));
         drop(replica);
+        // A job of any kind may have changed the log or the chain.
+        partition.note_change();
         let partition = &partition.id;
         let work = kind.name();
         match (outcome, failure) {

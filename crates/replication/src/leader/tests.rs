@@ -134,3 +134,24 @@ fn a_follower_that_always_lags_by_a_few_fetches_stays_in_sync() {
         assert_eq!(leader.propose(log_end, offset, &at(now_ms, 2)), None);
     }
 }
+
+//
+#[test]
+fn only_a_complete_isr_at_the_log_end_is_settled() {
+    let caught_up = |isr: &[i32], eligible: &[i32]| {
+        let mut leader = leader(isr, eligible);
+        assert!(!leader.is_settled(100));
+        assert!(leader.fetched(&fetch(2, 100, 100, 1)) && leader.fetched(&fetch(3, 100, 100, 1)));
+        leader
+    };
+    assert!(!caught_up(&[1, 2], &[]).is_settled(100));
+    assert!(!caught_up(&[1, 2], &[3]).is_settled(100));
+    let mut leader = caught_up(&[1, 2, 3], &[]);
+    assert!(leader.is_settled(100) && !leader.is_settled(101));
+    assert_eq!(leader.propose(100, 100, &at(1_000_000, 1)), None);
+    // The controller may still accept a refused proposal, so another one must replace it.
+    assert!(leader.propose(101, 100, &at(1_000_000, 1)).is_some());
+    leader.refused();
+    assert!(leader.fetched(&fetch(2, 101, 101, 2)) && leader.fetched(&fetch(3, 101, 101, 2)));
+    assert!(!leader.is_settled(101));
+}

@@ -337,3 +337,51 @@ fn expiry_waits_for_an_upload_only_briefly_and_only_by_age() {
     chain(&mut state).has_deleted_due = true;
     assert_eq!(work(&state), []);
 }
+
+// The scheduler skips a partition until a time at which it is not due.
+#[test]
+fn work_that_time_makes_due_stays_due() {
+    let causes: [fn(&mut State); 7] = [
+        |state| state.settings.max_delay_ms = 5_000,
+        |state| state.settings.retention_ms = NOW.wall_ms + 5_000,
+        |state| state.settings.sweep_interval_ms = 30_000,
+        |state| state.settings.storage_class_after_ms = Some(120_000),
+        |state| {
+            state.settings.is_cheap = true;
+            state.untiered.first_append_ms = Some(NOW.wall_ms);
+            state.untiered.first_bytes = ROLL_BYTE_MS / 5_000;
+        },
+        |state| {
+            state.settings.remote_copy_lag_ms = 5_000;
+            state.settings.remote_copy_lag_bytes = -1;
+            state.settings.local_retention_ms = -1;
+            state.settings.local_retention_bytes = -1;
+            state.untiered.is_sealed = true;
+            state.untiered.largest_timestamp = NOW.wall_ms;
+        },
+        |state| {
+            state.settings.retention_bytes = 1;
+            state.progress.expired(false, 5_000, NOW.wall_ms);
+        },
+    ];
+    for (number, cause) in causes.iter().enumerate() {
+        let mut state = idle();
+        state.settings.max_delay_ms = 0;
+        state.progress.sweeps.start(NOW.wall_ms);
+        state.progress.class_changes.start(NOW.wall_ms);
+        cause(&mut state);
+        let is_due_after = |ms| {
+            let monotonic_ms = NOW.monotonic_ms + ms;
+            is_due(
+                &state,
+                Now {
+                    monotonic_ms,
+                    ..after(ms)
+                },
+            )
+        };
+        let mut answers: Vec<_> = (0..100_000).step_by(250).map(is_due_after).collect();
+        answers.dedup();
+        assert_eq!(answers, [false, true], "cause {number}");
+    }
+}
