@@ -237,6 +237,7 @@ impl RemoteTier {
                 options.max_put_bytes,
                 options.upload_connections,
                 options.uploads.clone(),
+                options.bucket.clock().clone(),
             )),
             uploads: options.uploads,
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),

@@ -6,8 +6,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::StreamExt;
 use object_store::{Error, GetResult, GetResultPayload};
+use strandline_env::{Buffer, BufferPool};
 
-use crate::buffers::{BufferPool, ReadBuffer};
 use crate::file_reads;
 
 /// One read of a file fills pieces until it has this size, or `MAX_FILE_PIECES`.
@@ -49,7 +49,7 @@ struct Pieces<'a, F> {
     /// Size of the current piece.
     size: usize,
     /// Buffer of the current piece. It is allocated only when bytes must be copied into it.
-    current: Option<ReadBuffer>,
+    current: Option<Buffer>,
     filled: usize,
     /// Whether the requested range is empty. An empty range yields one empty piece.
     is_empty: bool,
@@ -84,10 +84,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
     }
 
     fn next_copied(&mut self) -> bool {
-        let piece = self
-            .current
-            .take()
-            .map_or_else(Bytes::new, ReadBuffer::freeze);
+        let piece = self.current.take().map_or_else(Bytes::new, Buffer::freeze);
         self.next(piece)
     }
 
@@ -107,7 +104,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
     }
 
     /// Returns buffers for the current piece, and for the later ones that share its read.
-    fn next_buffers(&self) -> Vec<ReadBuffer> {
+    fn next_buffers(&self) -> Vec<Buffer> {
         let mut buffers = vec![self.pool.take(self.size)];
         let mut bytes = self.size;
         let all = self.size + self.remaining;
@@ -173,8 +170,8 @@ fn piece_size(sizes: &[u64], number: usize) -> usize {
     size.map_or(usize::MAX, |size| saturated(*size).max(1))
 }
 
-fn read_exact(file: &File, at: u64, buffers: &mut [ReadBuffer]) -> Result<(), Error> {
-    let mut into: Vec<_> = buffers.iter_mut().map(ReadBuffer::bytes_mut).collect();
+fn read_exact(file: &File, at: u64, buffers: &mut [Buffer]) -> Result<(), Error> {
+    let mut into: Vec<_> = buffers.iter_mut().map(Buffer::bytes_mut).collect();
     file_reads::read_exact(file, at, &mut into).map_err(|source| Error::Generic {
         store: "LocalFileSystem",
         source: Box::new(source),

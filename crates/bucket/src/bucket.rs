@@ -21,11 +21,10 @@ use object_store::{
     GetOptions, GetRange, GetResult, ObjectStore, ObjectStoreExt, PutMode, PutPayload,
 };
 use parking_lot::Mutex;
-use strandline_env::{Background, Clock};
+use strandline_env::{Background, BufferPool, Clock};
 
 use crate::activity::{Activity, Counters};
 use crate::body;
-use crate::buffers::BufferPool;
 use crate::checksum::Checksum;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::in_flight::InFlight;
@@ -169,15 +168,6 @@ impl Bucket {
                 .map_ok(|_| ((), bytes))
         })
         .await
-    }
-
-    /// Returns a piece of an upload in a reused buffer. `fill` must write all `len` bytes.
-    pub fn fill_buffer<E>(
-        &self,
-        len: usize,
-        fill: impl FnOnce(&mut [u8]) -> Result<(), E>,
-    ) -> Result<Bytes, E> {
-        self.buffers.fill_for_upload(len, fill)
     }
 
     pub(crate) fn checksum(&self) -> Checksum {

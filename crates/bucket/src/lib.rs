@@ -10,7 +10,6 @@
 mod activity;
 mod body;
 mod bucket;
-mod buffers;
 mod checksum;
 mod copy;
 mod delete;
@@ -41,7 +40,6 @@ mod unfinished;
 
 pub use activity::Activity;
 pub use bucket::{Bucket, ObjectInfo, PARCELS_PREFIX, RangeRead};
-pub use buffers::UPLOAD_PIECE_BYTES;
 pub use environment::Environment;
 pub use error::{BucketError, BucketErrorKind, Outcome};
 pub use listing::{Children, Listing};

@@ -18,10 +18,10 @@ use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
+use strandline_env::BufferPool;
 
 use crate::activity::Counters;
 use crate::bucket::Bucket;
-use crate::buffers::BufferPool;
 use crate::checksum::Checksum;
 use crate::in_flight::InFlight;
 use crate::metrics::BucketMetrics;

@@ -29,6 +29,11 @@ pub fn is_due() -> bool {
     IDLE_CHECK.lock().is_due(huge_pages::moved_bytes())
 }
 
+/// Records that much memory was freed without any traffic, so that [`is_due`] reports it.
+pub(crate) fn note_freed() {
+    IDLE_CHECK.lock().had_traffic = true;
+}
+
 /// Releases freed memory if more than `bytes` are resident. Returns the resident bytes before that, or 0
 /// if they are unknown.
 pub fn give_back_above(bytes: u64) -> u64 {

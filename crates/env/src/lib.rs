@@ -1,4 +1,4 @@
-//! Access to the environment: time, randomness, threads, tasks, shutdown, back-off, machine
+//! Access to the environment: time, randomness, threads, tasks, shutdown, back-off, buffers, machine
 //! resources and users' text files.
 //!
 //! Nothing here is specific to Kafka. Components receive these dependencies through their
@@ -10,6 +10,7 @@
 
 mod background;
 mod batch_policy;
+mod buffers;
 mod clock;
 pub mod freed_memory;
 pub mod huge_pages;
@@ -26,6 +27,7 @@ pub mod text;
 mod user_agent;
 
 pub use background::{Background, yield_on_any_thread, yield_processor};
+pub use buffers::{Buffer, BufferPool};
 pub use clock::{Clock, ManualClock, TimedOut};
 pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes};
 pub use parallelism::Parallelism;

@@ -6,6 +6,7 @@
 mod dir_entries;
 mod epoch_cache;
 mod files;
+mod producer_history;
 mod state;
 
 use std::fmt;
@@ -33,6 +34,7 @@ use crate::tail::Tail;
 use crate::{producer_snapshot, sys};
 use epoch_cache::EpochCache;
 use files::{LogFiles, next_number};
+pub(crate) use producer_history::{ProducerHistory, StateCopy};
 use state::Cleaning;
 pub(crate) use state::{LogState, Status};
 
@@ -67,6 +69,7 @@ impl LocalLog {
             queue: PendingWrites::default(),
             status: Status::Open,
             producers,
+            producer_history: ProducerHistory::default(),
             epochs: EpochCache::new(parts.epochs),
             unwritten_aborts: Vec::new(),
             waiters: 0,

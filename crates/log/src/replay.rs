@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use strandline_types::Offset;
@@ -46,17 +47,38 @@ pub(crate) fn walk_from(
     folder: &Path,
     extents: &[Extent],
     from: Offset,
+    visit: impl FnMut(&BatchWalk<'_>, &FileBatch) -> io::Result<()>,
+) -> Result<(), LogError> {
+    walk(folder, extents, from..Offset::MAX, visit)
+}
+
+/// Calls `visit` for each batch whose last offset is in `offsets`.
+fn walk(
+    folder: &Path,
+    extents: &[Extent],
+    offsets: Range<Offset>,
     mut visit: impl FnMut(&BatchWalk<'_>, &FileBatch) -> io::Result<()>,
 ) -> Result<(), LogError> {
-    for extent in extents.iter().filter(|e| e.end > from && e.size > 0) {
+    let from = offsets.start;
+    let mut next = from;
+    for extent in extents
+        .iter()
+        .filter(|e| e.end > from && e.base < offsets.end && e.size > 0)
+    {
         let path = SegmentFile::Log.path(folder, extent.base);
         let file = sys::open(&path, false).map_err(|e| LogError::io("open", path.clone(), e))?;
         let begin = index_position(folder, extent, from, &file);
         let mut walk = BatchWalk::new(&file, begin, extent.size, WINDOW_BYTES);
         while let Some(batch) = walk.next().map_err(|e| e.in_file(&path))? {
-            if batch.header.last_offset() >= from {
+            let header = &batch.header;
+            if offsets.contains(&header.last_offset()) {
                 visit(&walk, &batch).map_err(|e| LogError::io("read", path.clone(), e))?;
             }
+            // A damaged offset must not end the walk early.
+            if header.base_offset == next && header.next_offset() == offsets.end {
+                return Ok(());
+            }
+            next = header.next_offset();
         }
     }
     Ok(())
@@ -109,11 +131,8 @@ pub(crate) fn producers_at(
     let first = extents.first().map_or(at, |e| e.base);
     let (mut producers, from) = snapshot.unwrap_or_else(|| (ProducerState::default(), first));
     if from < at {
-        walk_from(folder, extents, from, |walk, batch| {
-            if batch.header.last_offset() < at {
-                replay_batch(&mut producers, walk, batch)?;
-            }
-            Ok(())
+        walk(folder, extents, from..at, |walk, batch| {
+            replay_batch(&mut producers, walk, batch).map(drop)
         })?;
     }
     Ok(producers)

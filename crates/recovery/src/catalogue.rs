@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_bucket::{Bucket, ObjectInfo, PutNew};
-use strandline_records::{Batch, BatchHeader};
+use strandline_bucket::{Bucket, ObjectInfo, PutBody, PutNew};
+use strandline_records::{Batch, BatchHeader, crc32c_append};
 use strandline_tiering::{PartitionKeys, RECOVERY_PREFIX};
 use strandline_types::{TopicId, TopicName};
 
@@ -105,14 +105,15 @@ impl Catalogue {
         id: ObjectId,
         content: Vec<Bytes>,
     ) -> Result<StoredObject, RecoveryError> {
-        let crc = |crc, part: &Bytes| strandline_records::crc32c_append(crc, part);
+        let crc = |crc, part: &Bytes| crc32c_append(crc, part);
         let object = StoredObject {
             id,
             bytes: content.iter().map(|part| part.len() as u64).sum(),
             crc: content.iter().fold(0, crc),
             created_ms: self.bucket.clock().now_ms(),
         };
-        self.bucket.put(&self.object_key(id), content).await?;
+        let body = PutBody::reserved(content, object.crc, ());
+        self.bucket.put(&self.object_key(id), body).await?;
         Ok(object)
     }
 
@@ -121,7 +122,7 @@ impl Catalogue {
         let key = self.object_key(object.id);
         self.get_checked(&key, |bytes| {
             let is_intact =
-                bytes.len() as u64 == object.bytes && crc32c::crc32c(&bytes) == object.crc;
+                bytes.len() as u64 == object.bytes && crc32c_append(0, &bytes) == object.crc;
             let error = || damaged(&key, "its size or its checksum is wrong");
             is_intact.then_some(bytes).ok_or_else(error)
         })

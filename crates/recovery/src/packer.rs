@@ -16,6 +16,9 @@ use crate::error::RecoveryError;
 /// An object is uploaded once it has this size.
 pub(crate) const OBJECT_BYTES: u64 = 16 << 20;
 const MAX_PARALLEL_UPLOADS: u64 = 8;
+/// An object with more parts than this is joined, if their mean size is below [`TINY_PART_BYTES`].
+const MAX_TINY_PARTS: usize = 64;
+const TINY_PART_BYTES: u64 = 16 << 10;
 
 /// Writes the new objects of one cut.
 #[derive(Debug)]
@@ -96,9 +99,11 @@ impl Packer {
         let catalogue = self.catalogue.clone();
         let id = self.open;
         let mut parts = std::mem::take(&mut self.parts);
+        let is_scattered =
+            parts.len() > MAX_TINY_PARTS && self.bytes / (parts.len() as u64) < TINY_PART_BYTES;
         let put = async move {
             // Thousands of tiny parts would cost a system call each.
-            if parts.len() > 64 {
+            if is_scattered {
                 parts = vec![parts.concat().into()];
             }
             catalogue.put(id, parts).await

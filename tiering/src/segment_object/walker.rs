@@ -1,7 +1,7 @@
 //! Validates the length, offsets and checksum of each batch before it is uploaded. This repeats the
 //! check at produce time (P-22). The input may arrive in pieces of any size.
 
-use strandline_records::{BATCH_HEAD_BYTES, BatchHeader};
+use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchHeader, EndTransactionMarker};
 use strandline_types::Offset;
 
 /// A complete, validated batch.
@@ -10,6 +10,8 @@ pub(super) struct ValidatedBatch {
     pub(super) header: BatchHeader,
     /// Where the batch begins in the segment.
     pub(super) position: u64,
+    /// Whether it is a control batch other than a commit marker.
+    pub(super) may_abort: bool,
 }
 
 #[derive(Debug)]
@@ -17,12 +19,16 @@ pub(super) struct BatchWalker {
     head: [u8; BATCH_HEAD_BYTES],
     head_len: usize,
     current: Option<(BatchHeader, usize, u32)>,
+    /// The bytes of the current batch, if it may be a marker.
+    marker: Vec<u8>,
     position: u64,
     next_offset: Offset,
 }
 
 /// First byte that the checksum covers.
 const CRC_START: usize = 21;
+/// A larger control batch is not parsed.
+const MAX_MARKER_BYTES: usize = 4096;
 
 impl BatchWalker {
     pub(super) fn new(base_offset: Offset) -> Self {
@@ -30,6 +36,7 @@ impl BatchWalker {
             head: [0; BATCH_HEAD_BYTES],
             head_len: 0,
             current: None,
+            marker: Vec::new(),
             position: 0,
             next_offset: base_offset,
         }
@@ -57,6 +64,9 @@ impl BatchWalker {
                     let take = left.min(bytes.len());
                     let (now, rest) = bytes.split_at(take);
                     bytes = rest;
+                    if !self.marker.is_empty() {
+                        self.marker.extend_from_slice(now);
+                    }
                     let crc = strandline_records::crc32c_append(crc, now);
                     if left > take {
                         self.current = Some((header, left - take, crc));
@@ -79,6 +89,9 @@ impl BatchWalker {
                 self.next_offset
             ));
         }
+        if header.attributes.is_control() && header.size_in_bytes() <= MAX_MARKER_BYTES {
+            self.marker.extend_from_slice(&self.head);
+        }
         let left = header.size_in_bytes() - BATCH_HEAD_BYTES;
         self.current = Some((header, left, crc32c::crc32c(&self.head[CRC_START..])));
         Ok(())
@@ -95,7 +108,13 @@ impl BatchWalker {
         self.head_len = 0;
         self.position += header.size_in_bytes() as u64;
         self.next_offset = header.next_offset();
-        Ok(ValidatedBatch { header, position })
+        let may_abort =
+            header.attributes.is_control() && !is_commit(std::mem::take(&mut self.marker));
+        Ok(ValidatedBatch {
+            header,
+            position,
+            may_abort,
+        })
     }
 
     /// Returns the offset after the last batch. Fails if that batch is incomplete.
@@ -108,4 +127,10 @@ impl BatchWalker {
         }
         Ok(self.next_offset)
     }
+}
+
+fn is_commit(bytes: Vec<u8>) -> bool {
+    let batch = Batch::from_bytes(bytes.into()).ok();
+    let marker = batch.and_then(|batch| EndTransactionMarker::of_batch(&batch).ok()?);
+    marker.is_some_and(|marker| marker.committed)
 }

@@ -101,6 +101,11 @@ impl SegmentObjectWriter {
             .map(|()| crc)
     }
 
+    /// Returns `false` if the batches so far include no abort marker.
+    pub(crate) fn may_have_aborts(&self) -> bool {
+        self.index.may_have_aborts
+    }
+
     /// Fails if a batch has another leader epoch than `history` has for its offsets (H-15).
     pub(crate) fn check_epochs(&self, history: &[EpochStart]) -> Result<(), String> {
         let known = |offset| history.iter().rfind(|start| start.start_offset <= offset);
@@ -203,6 +208,7 @@ struct IndexBuilder {
     min_timestamp: Option<i64>,
     max_timestamp: i64,
     contiguous: bool,
+    may_have_aborts: bool,
     records: u64,
     epochs: Vec<EpochStart>,
     /// Each run of batches with one epoch, and the last offsets of its first and its last batch.
@@ -221,6 +227,7 @@ impl IndexBuilder {
             min_timestamp: None,
             max_timestamp: NO_TIMESTAMP,
             contiguous: true,
+            may_have_aborts: false,
             records: 0,
             epochs: Vec::new(),
             runs: Vec::new(),
@@ -240,6 +247,7 @@ impl IndexBuilder {
             self.next_entry_at = batch.position + self.interval;
         }
         self.contiguous &= header.base_offset == self.next_offset;
+        self.may_have_aborts |= batch.may_abort;
         self.next_offset = header.next_offset();
         self.records += u64::try_from(header.record_count).unwrap_or(0);
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);

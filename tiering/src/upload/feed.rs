@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
-use strandline_bucket::Bucket;
-use strandline_env::yield_processor;
+use strandline_env::{BufferPool, yield_processor};
 use strandline_records::{BatchError, Recompressor};
 
 use crate::error::TieringError;
@@ -12,10 +11,11 @@ use crate::segment_object::splitter::BatchSplitter;
 use crate::upload::source::SegmentSource;
 
 /// Size of one read from the local log. Other threads can run between two reads.
-const READ_BYTES: u64 = strandline_bucket::UPLOAD_PIECE_BYTES as u64;
+const READ_BYTES: u64 = BufferPool::UNALIGNED_PIECE_BYTES as u64;
 
 pub(super) struct Feed {
     source: Arc<dyn SegmentSource>,
+    buffers: BufferPool,
     /// The position of the next read from the source.
     position: u64,
     recompressor: Option<Recompressor>,
@@ -25,10 +25,11 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    pub(super) fn new(source: Arc<dyn SegmentSource>) -> Self {
+    pub(super) fn new(source: Arc<dyn SegmentSource>, buffers: BufferPool) -> Self {
         Self {
             recompressor: source.recompression().map(Recompressor::new),
             source,
+            buffers,
             position: 0,
             splitter: BatchSplitter::default(),
             ready: BytesMut::new(),
@@ -40,13 +41,13 @@ impl Feed {
     }
 
     /// Returns the next bytes, at most `max_bytes`. Blocks.
-    pub(super) fn next(&mut self, bucket: &Bucket, max_bytes: u64) -> Result<Bytes, TieringError> {
+    pub(super) fn next(&mut self, max_bytes: u64) -> Result<Bytes, TieringError> {
         let wanted = max_bytes.min(READ_BYTES) as usize;
         if self.recompressor.is_none() {
-            return self.read(bucket, wanted as u64);
+            return self.read(wanted as u64);
         }
         while self.ready.len() < wanted && self.unread_bytes() > 0 {
-            let bytes = self.read(bucket, READ_BYTES)?;
+            let bytes = self.read(READ_BYTES)?;
             self.recompress(&bytes)
                 .map_err(|error| TieringError::DamagedSource {
                     base_offset: self.source.base_offset(),
@@ -54,23 +55,21 @@ impl Feed {
                 })?;
             yield_processor();
         }
-        Ok(bucket.fill_buffer(wanted.min(self.ready.len()), |into| {
-            self.ready.copy_to_slice(into);
-            std::io::Result::Ok(())
-        })?)
+        let mut buffer = self.buffers.take_unaligned(wanted.min(self.ready.len()));
+        self.ready.copy_to_slice(buffer.bytes_mut());
+        Ok(buffer.freeze())
     }
 
     fn unread_bytes(&self) -> u64 {
         self.source.size_in_bytes() - self.position
     }
 
-    fn read(&mut self, bucket: &Bucket, max_bytes: u64) -> Result<Bytes, TieringError> {
+    fn read(&mut self, max_bytes: u64) -> Result<Bytes, TieringError> {
         let len = max_bytes.min(self.unread_bytes());
-        let bytes = bucket.fill_buffer(len as usize, |into| {
-            self.source.read_at(self.position, into)
-        })?;
+        let mut buffer = self.buffers.take_unaligned(len as usize);
+        self.source.read_at(self.position, buffer.bytes_mut())?;
         self.position += len;
-        Ok(bytes)
+        Ok(buffer.freeze())
     }
 
     fn recompress(&mut self, bytes: &[u8]) -> Result<(), BatchError> {

@@ -1,6 +1,7 @@
 //! Sends a segment object within the broker's upload memory.
 //!
-//! A request's body stays in memory until the request ends, because a retry sends it again.
+//! A request's body stays in memory until the request ends, because a retry sends it again. The next
+//! request reuses its buffers.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use strandline_bucket::{Bucket, PutBody};
-use strandline_env::{Background, yield_processor};
+use strandline_env::{Background, BufferPool, Clock, yield_processor};
 
 use crate::error::TieringError;
 use crate::read::budget::ByteBudget;
@@ -17,10 +18,15 @@ use crate::upload::feed::Feed;
 use crate::upload::sizes::{Sizes, UploadPlan};
 use crate::upload::source::SegmentSource;
 
+/// The buffers of full requests exceed the reserved memory by less than its size divided by this.
+const EXCESS_DIVISOR: u64 = 32;
+
 /// The memory and the threads that all uploads of a broker share.
 #[derive(Debug, Clone)]
 pub(crate) struct Transfers {
     memory: ByteBudget,
+    /// A buffer is allocated only if none is idle, so the used and the idle ones together fit into `memory`.
+    buffers: BufferPool,
     sizes: Arc<Mutex<Sizes>>,
     background: Background,
 }
@@ -40,11 +46,14 @@ impl Transfers {
         max_put_bytes: u64,
         connections: usize,
         background: Background,
+        clock: Clock,
     ) -> Self {
         let mut sizes = Sizes::new(memory_bytes, max_put_bytes);
         sizes.connections = connections.max(1);
+        let buffer_bytes = memory_bytes.saturating_add(memory_bytes / EXCESS_DIVISOR);
         Self {
             memory: ByteBudget::new(memory_bytes),
+            buffers: BufferPool::new(usize::try_from(buffer_bytes).unwrap_or(usize::MAX), clock),
             sizes: Arc::new(Mutex::new(sizes)),
             background,
         }
@@ -75,8 +84,7 @@ impl Transfers {
         let plan = self.sizes.lock().begin(source.size_in_bytes(), is_backlog);
         let _running = Running(&self.sizes, plan);
         let reader = Box::new(PartReader {
-            bucket: Arc::clone(&bucket),
-            feed: Feed::new(Arc::clone(&source)),
+            feed: Feed::new(Arc::clone(&source), self.buffers.clone()),
             source,
             writer,
             memory: self.memory.clone(),
@@ -132,7 +140,6 @@ async fn put_parts(
 
 /// Produces the object's bytes as upload parts. No part is larger than the first.
 struct PartReader {
-    bucket: Arc<Bucket>,
     source: Arc<dyn SegmentSource>,
     writer: SegmentObjectWriter,
     feed: Feed,
@@ -182,7 +189,7 @@ impl PartReader {
         let mut pieces = Vec::new();
         let mut crc = 0;
         while self.position < limit && !self.feed.is_done() {
-            let bytes = self.feed.next(&self.bucket, limit - self.position)?;
+            let bytes = self.feed.next(limit - self.position)?;
             crc = crc::join(crc, self.writer.push(&bytes).map_err(damaged)?, bytes.len());
             self.position += bytes.len() as u64;
             pieces.push(bytes);
@@ -195,8 +202,13 @@ impl PartReader {
             let epochs = self.source.leader_epochs();
             self.writer.check_epochs(&epochs).map_err(damaged)?;
         }
+        // The check of a local index reads its whole segment, and only an abort marker has an entry.
+        let aborted = match self.source.is_local_log() && !self.writer.may_have_aborts() {
+            true => Vec::new(),
+            false => self.source.aborted_transactions()?,
+        };
         let metadata = SegmentMetadata {
-            aborted: self.source.aborted_transactions()?,
+            aborted,
             epochs: self.source.leader_epochs(),
             producer_snapshot: self.source.producer_snapshot()?,
         };

@@ -32,6 +32,7 @@ mod shallow_copy;
 mod storage_class;
 mod support;
 mod sweep;
+mod upload_reads;
 
 use strandline_tiering::Leadership;
 

@@ -4,6 +4,7 @@ use strandline_types::Offset;
 
 use crate::config::LogConfig;
 use crate::local_log::epoch_cache::EpochCache;
+use crate::local_log::producer_history::ProducerHistory;
 use crate::pending_writes::PendingWrites;
 use crate::producer_state::ProducerState;
 use crate::segment::SegmentId;
@@ -19,6 +20,8 @@ pub(crate) struct LogState {
     pub(crate) queue: PendingWrites,
     pub(crate) status: Status,
     pub(crate) producers: ProducerState,
+    /// Earlier states of `producers`. Only a tiered log has them.
+    pub(crate) producer_history: ProducerHistory,
     pub(crate) epochs: EpochCache,
     /// Aborted transactions that are not in their segment's file yet.
     pub(crate) unwritten_aborts: Vec<AbortedTransaction>,

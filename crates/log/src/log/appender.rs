@@ -352,6 +352,11 @@ impl Appender {
         self.local.tail.push(Arc::clone(&batch), &dir.tail);
         self.local.offsets.appended(header.next_offset());
         let size = batch.size_in_bytes();
+        if state.config.remote {
+            state
+                .producer_history
+                .appended(size, &state.producers, header.next_offset());
+        }
         state.queue.bytes += size;
         dir.backlog_bytes.fetch_add(size, Ordering::Relaxed);
         self.local.push_item(state, WriteItem::Batch(batch));

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use strandline_types::{Offset, ProducerEpoch, ProducerId};
 
 use crate::error::LogError;
-use crate::local_log::LocalLog;
+use crate::local_log::{LocalLog, StateCopy};
 use crate::log::abort_indexes::AbortIndexes;
 use crate::producer_state::{OpenTransactions, ProducerEntry};
 use crate::segment::SegmentFile;
@@ -52,9 +52,12 @@ impl LogProducers {
     /// Removes producers that were idle for `producer.id.expiration.ms` and returns their number
     /// (P-59).
     pub fn expire(&self, now_ms: i64) -> usize {
-        let mut state = self.local.lock_state();
-        let expiration_ms = state.config.producer_id_expiration_ms;
-        state.producers.expire(now_ms, expiration_ms)
+        let state = &mut *self.local.lock_state();
+        let expired = state
+            .producers
+            .expire(now_ms, state.config.producer_id_expiration_ms);
+        state.producer_history.shrink(&state.producers);
+        expired
     }
 
     /// Returns the highest producer id below `limit` in the producer state.
@@ -156,7 +159,7 @@ impl LogProducers {
         Ok(snapshot)
     }
 
-    /// Replays the log if no snapshot was taken at `offset`.
+    /// Replays the log from the nearest known state, if no snapshot was taken at `offset`.
     pub(crate) fn snapshot_at(&self, offset: Offset) -> Result<Bytes, LogError> {
         let _same_folder = self.local.files.hold_paths();
         let folder = &self.local.folder();
@@ -166,7 +169,28 @@ impl LogProducers {
         {
             return Ok(bytes.into());
         }
-        let producers = replay::producers_before(folder, &self.local.extents(), offset)?;
-        Ok(producer_snapshot::encode(&producers))
+        let extents = self.local.extents();
+        let producers = match self.copy_near(offset) {
+            Some(copy) => replay::producers_at(
+                folder,
+                &extents,
+                Some((copy.to_state(), copy.offset)),
+                offset,
+            ),
+            None => replay::producers_before(folder, &extents, offset),
+        };
+        Ok(producer_snapshot::encode(&producers?))
+    }
+
+    /// Returns a state at or before `offset` from memory, unless its segment's snapshot is nearer.
+    fn copy_near(&self, offset: Offset) -> Option<StateCopy> {
+        let mut state = self.local.lock_state();
+        self.local.check_open(&state).ok()?;
+        if offset == self.local.offsets.log_end() {
+            return Some(StateCopy::of(&state.producers, offset));
+        }
+        let base = state.segments.floor(offset - 1)?.0.base_offset;
+        let copy = state.producer_history.take_nearest(offset);
+        copy.filter(|copy| copy.offset >= base)
     }
 }

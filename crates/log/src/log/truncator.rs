@@ -19,7 +19,7 @@ use strandline_types::Offset;
 use crate::error::LogError;
 use crate::folder_names::marked_name;
 use crate::loader::{self, LoadRequest};
-use crate::local_log::{LocalLog, LogState, Status};
+use crate::local_log::{LocalLog, LogState, ProducerHistory, Status};
 use crate::log::flusher::LogFlusher;
 use crate::log::start::LogStart;
 use crate::log_parts::LogParts;
@@ -275,6 +275,7 @@ impl LogTruncator {
         self.local.files.evict_all();
         state.segments = segments;
         state.producers = producers;
+        state.producer_history = ProducerHistory::default();
         state.epochs.history = epochs;
         state.cleaning.cleaned_to = cleaned_to;
         state.unwritten_aborts.clear();
