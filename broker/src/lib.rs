@@ -13,6 +13,7 @@ mod coordinators;
 mod error_codes;
 mod export;
 mod fetch_session;
+mod file_reads;
 mod history;
 mod import;
 mod observability;

@@ -17,6 +17,7 @@ use strandline_zones::Compressor;
 
 use crate::broker::Broker;
 use crate::cluster::peers::{SENDER_TAG, Sender};
+use crate::file_reads::CheckedAhead;
 use crate::security::quotas::Meter;
 use crate::share::queues::SessionOwner;
 
@@ -43,6 +44,7 @@ pub(super) struct ConnectionState {
     pub(super) share_sessions: OnceLock<SessionOwner>,
     /// The stream of the responses to a follower in another zone.
     pub(super) compressor: Mutex<Compressor>,
+    pub(super) checked_ahead: CheckedAhead,
 }
 
 impl RequestContext {

@@ -48,6 +48,7 @@ pub(super) fn prepare(
             peer,
             listener: HTTP_LISTENER.into(),
             principal,
+            has_sendfile: false,
         },
         header,
         call: None,

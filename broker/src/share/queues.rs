@@ -130,6 +130,11 @@ impl Queues {
         (each / MAX_RUNS).clamp(READ_BYTES.0, READ_BYTES.1)
     }
 
+    /// Returns `true` if a buffer may keep records that it could also send from the files.
+    pub(crate) fn has_spare_memory(&self) -> bool {
+        self.budget.used.get() < self.budget.max_bytes / 4 * 3
+    }
+
     pub(crate) fn with_sessions<T>(&self, call: impl FnOnce(&mut Sessions) -> T) -> T {
         let mut sessions = self.sessions.lock();
         let result = call(&mut sessions);

@@ -20,6 +20,7 @@ mod coverage;
 mod deleted_topics;
 mod ends;
 mod expected;
+mod file_reads;
 mod history;
 mod idle_partitions;
 mod in_sync_replicas;

@@ -16,7 +16,7 @@ pub struct PoolSizes {
     pub index_cache_bytes: u64,
     /// Chunks on their way to the disk cache.
     pub cache_write_bytes: u64,
-    /// Free buffers for downloads.
+    /// Free buffers for downloads. Responses have as many.
     pub idle_buffer_bytes: u64,
     /// Fetch sessions.
     pub fetch_session_bytes: u64,

@@ -58,7 +58,7 @@ pub use producer_ids::ProducerIds;
 pub use reads::aborted::{Aborted, LocalAborts};
 pub use reads::first_unread::FirstUnread;
 pub use reads::lookup::OffsetLookup;
-pub use reads::reader::{ReadPlan, ReadRequest, Reader, Visible};
+pub use reads::reader::{LocalRead, ReadPlan, ReadRequest, Reader, Visible};
 pub use replica_manager::{Applied, ReplicaManager, Stopped};
 pub use replication::follower::{Followed, Follower, FollowerPosition, LeaderOffsets};
 pub use replication::leader::Leader;

@@ -60,7 +60,26 @@ pub(crate) struct BatchRange<'a> {
 impl BatchRange<'_> {
     /// Returns the first damage. Reads all bytes up to it.
     pub(crate) fn first_damage(&self) -> io::Result<Option<Damage>> {
-        let mut walk = BatchWalk::new(self.file, self.bytes.start, self.bytes.end, WINDOW_BYTES);
+        self.first_damage_of(BatchWalk::new(
+            self.file,
+            self.bytes.start,
+            self.bytes.end,
+            WINDOW_BYTES,
+        ))
+    }
+
+    /// Like [`BatchRange::first_damage`], but checks the bytes that it reads into `buffer`, which has
+    /// the size of the range. All bytes before the damage are then in the buffer.
+    pub(crate) fn load(&self, buffer: &mut [u8]) -> io::Result<Option<Damage>> {
+        let len = sys::read_up_to(self.file, buffer, self.bytes.start)?;
+        self.first_damage_of(BatchWalk::over(
+            self.file,
+            self.bytes.clone(),
+            &buffer[..len],
+        ))
+    }
+
+    fn first_damage_of(&self, mut walk: BatchWalk<'_>) -> io::Result<Option<Damage>> {
         let mut from = self.offsets.start;
         let mut at = self.bytes.start;
         // The previous batch, if a gap came before it, and the offset of that gap.

@@ -62,7 +62,7 @@ pub enum FetchPart {
     Batch(Arc<Batch>),
     /// A range of a file.
     File(FileSlice),
-    /// Bytes from the remote tier.
+    /// Bytes from the remote tier, or checked bytes of files.
     Bytes(Bytes),
 }
 
@@ -82,6 +82,13 @@ impl FetchPart {
             Self::Batch(batch) => Some(batch.header()),
             Self::File(slice) => slice.first_header(),
             Self::Bytes(bytes) => BatchHeader::parse(bytes).ok(),
+        }
+    }
+
+    pub(crate) fn as_file(&self) -> Option<&FileSlice> {
+        match self {
+            Self::File(slice) => Some(slice),
+            Self::Batch(_) | Self::Bytes(_) => None,
         }
     }
 
@@ -121,6 +128,21 @@ impl LogRead {
         }
     }
 
+    /// Returns the size of the parts that are in files.
+    pub fn file_bytes(&self) -> usize {
+        let slices = self.parts.iter().filter_map(FetchPart::as_file);
+        slices.map(|slice| slice.len).sum()
+    }
+
+    /// Replaces the file ranges at the start with the first bytes of `loaded`.
+    pub(crate) fn replace_files(&mut self, loaded: &Bytes) {
+        let len = self.file_bytes();
+        self.parts.retain(|part| part.as_file().is_none());
+        if len > 0 {
+            self.parts.insert(0, FetchPart::Bytes(loaded.slice(..len)));
+        }
+    }
+
     /// Returns all batches, reading files if necessary. Record bytes are shared, not copied. Fails
     /// on a read error or a malformed batch.
     pub fn batches(&self) -> Result<Vec<Batch>, LogError> {
@@ -146,6 +168,9 @@ impl LogRead {
     /// Joins the parts into one buffer, and returns it. Calls `pause` after about every `step_bytes`.
     /// Fails on a read error.
     pub fn join(&mut self, step_bytes: usize, pause: impl Fn()) -> Result<Bytes, LogError> {
+        if let [FetchPart::Bytes(whole)] = &self.parts[..] {
+            return Ok(whole.clone());
+        }
         let mut bytes = Vec::with_capacity(self.size_in_bytes);
         let mut paused_at = 0;
         let mut after_step = |len: usize| {

@@ -1,6 +1,9 @@
-//! The names of partition directories that are deleted, stray or being moved.
+//! The names of partition directories that are deleted, stray or being moved, and of the directory of copies.
 
 use strandline_types::{TopicId, TopicPartition};
+
+/// The directory within a log directory that has the copies of compacted chains.
+pub const COPIES_FOLDER: &str = "compacted-copies";
 
 pub(crate) const MAX_FILE_NAME: usize = 255;
 

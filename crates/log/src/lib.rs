@@ -20,6 +20,7 @@ mod dir_options;
 mod disk_operations;
 mod disk_status;
 mod disk_watch;
+mod early_read;
 mod error;
 mod fetch;
 mod files;
@@ -73,8 +74,10 @@ pub use corruption::{CorruptRange, Damage, Fit, Patch};
 pub use dir::OnOffline;
 pub use disk_status::DiskStatus;
 pub use disk_watch::DiskWatch;
+pub use early_read::EarlyRead;
 pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
+pub use folder_names::COPIES_FOLDER;
 pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
 pub use log::{
     AbortIndexes, Appended, Appender, Log, LogChecker, LogCompaction, LogEpochs, LogFlusher,
@@ -95,6 +98,3 @@ pub use tail::TailBudget;
 pub use tombstones::Tombstones;
 pub use transaction_index::{AbortedTransaction, decode_transaction_index};
 pub use verification::{AppendChecks, VerificationGuard, VerificationRequest};
-
-/// The directory within a log directory that has the copies of compacted chains.
-pub const COPIES_FOLDER: &str = "compacted-copies";

@@ -1,7 +1,9 @@
 //! A buffered scan of the batch headers in a log file, with optional checksum validation (L-20).
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader};
@@ -57,7 +59,7 @@ pub(crate) struct BatchWalk<'f> {
     file: &'f File,
     position: u64,
     end: u64,
-    window: Vec<u8>,
+    window: Cow<'f, [u8]>,
     window_at: u64,
     window_bytes: usize,
 }
@@ -70,19 +72,32 @@ impl<'f> BatchWalk<'f> {
             file,
             position,
             end,
-            window: Vec::new(),
+            window: Cow::Owned(Vec::new()),
             window_at: 0,
             window_bytes,
         }
     }
 
-    /// Refills the buffer from `position`.
+    /// Creates a scan of `range` that never reads the file. `bytes` are all that the file has of the range.
+    pub(crate) fn over(file: &'f File, range: Range<u64>, bytes: &'f [u8]) -> Self {
+        Self {
+            window: Cow::Borrowed(bytes),
+            window_at: range.start,
+            ..Self::new(file, range.start, range.end, 0)
+        }
+    }
+
+    /// Refills the buffer from `position`, unless the caller has provided the bytes.
     fn fill(&mut self, position: u64) -> io::Result<()> {
+        let Cow::Owned(window) = &mut self.window else {
+            return Ok(());
+        };
         let left = usize::try_from(self.end - position).unwrap_or(usize::MAX);
-        self.window.resize(self.window_bytes.min(left), 0);
+
+        window.resize(self.window_bytes.min(left), 0);
         self.window_at = position;
-        let n = sys::read_up_to(self.file, &mut self.window, position)?;
-        self.window.truncate(n);
+        let n = sys::read_up_to(self.file, window, position)?;
+        window.truncate(n);
         Ok(())
     }
 
@@ -170,15 +185,7 @@ impl<'f> BatchWalk<'f> {
 
     /// Verifies the checksum of `batch`. On a mismatch, rewinds the scan to this batch.
     pub(crate) fn verify(&mut self, batch: &FileBatch) -> Result<(), WalkError> {
-        let from = batch.position + CHECKED_FROM;
-        let len = batch.header.size_in_bytes() - CHECKED_FROM as usize;
-        if self.in_window(from, len).is_none() && len <= self.window_bytes {
-            self.fill(batch.position)?;
-        }
-        let computed = match self.in_window(from, len) {
-            Some(bytes) => strandline_records::crc32c_append(0, bytes),
-            None => self.checksum_in_pieces(from, batch.end())?,
-        };
+        let computed = self.checksum(batch.position + CHECKED_FROM, batch.end())?;
         let stored = batch.header.crc;
         if stored == computed {
             return Ok(());
@@ -190,15 +197,16 @@ impl<'f> BatchWalk<'f> {
         ))
     }
 
-    fn checksum_in_pieces(&mut self, mut from: u64, end: u64) -> Result<u32, WalkError> {
+    /// Continues with the bytes that are in the buffer, so that a scan reads each byte once.
+    fn checksum(&mut self, mut from: u64, end: u64) -> Result<u32, WalkError> {
         let mut crc = 0;
         while from < end {
-            self.fill(from)?;
-            let left = usize::try_from(end - from).unwrap_or(usize::MAX);
-            let piece = self
-                .window
-                .get(..left.min(self.window.len()))
-                .unwrap_or(&[]);
+            if self.in_window(from, 1).is_none() {
+                self.fill(from)?;
+            }
+            let window_end = self.window_at + self.window.len() as u64;
+            let len = end.min(window_end).saturating_sub(from) as usize;
+            let piece = self.in_window(from, len).unwrap_or(&[]);
             if piece.is_empty() {
                 return Err(WalkError::damaged(
                     from,

@@ -12,6 +12,7 @@ mod following;
 mod importing;
 mod model;
 mod moving;
+mod reads;
 mod recovery;
 mod retention;
 mod rules;

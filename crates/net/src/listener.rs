@@ -48,6 +48,7 @@ pub(crate) async fn accept<S: Service>(
                     peer,
                     listener: Arc::clone(&listener_name),
                     principal: principal.clone(),
+                    has_sendfile: phases.tls.is_none(),
                 };
                 let admitted = admission::admit(&client, &network, &service);
                 let Some(Some(admitted)) = shutdown.run_until(admitted).await else {

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_env::{Background, Clock, Pool};
+use strandline_env::{Background, Buffer, BufferPool, Clock, Pool};
 use strandline_security::{AuditLog, SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
 use crate::connection_count::ConnectionCount;
 use crate::connection_rates::ConnectionRates;
 use crate::metrics::NetworkMetrics;
-use crate::request_memory::RequestMemory;
+use crate::request_memory::{RequestMemory, Share};
 use crate::writer_pace::ProduceCount;
 
 /// Minimum interval between two log lines about the same problem, in ms.
@@ -36,6 +36,8 @@ pub struct Network {
     pub(crate) config: Arc<LiveConfig>,
     /// The memory budget for requests and responses.
     pub memory: RequestMemory,
+    /// Buffers for the records that responses read from files.
+    buffers: BufferPool,
     /// The certificates of the listeners that use TLS.
     pub tls: Arc<TlsContexts>,
     pub(crate) scram: Arc<dyn ScramUsers>,
@@ -69,9 +71,14 @@ impl Network {
         io: Pool,
     ) -> Self {
         let memory = config.get().settings.queued_max_request_bytes;
+        let idle_bytes = config.get().pool_sizes().idle_buffer_bytes;
         Self {
             config,
             memory: RequestMemory::new(memory, clock.clone()),
+            buffers: BufferPool::new(
+                usize::try_from(idle_bytes).unwrap_or(usize::MAX),
+                clock.clone(),
+            ),
             connections: Arc::new(ConnectionCount::new(handles)),
             tls: security.tls,
             scram: security.scram,
@@ -87,6 +94,15 @@ impl Network {
             stalled_clients: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             other_protocols: Throttle::new(REPEATED_LINE_INTERVAL_MS),
         }
+    }
+
+    /// Returns a buffer for `bytes` of a response, and its share of the memory. Returns `None` unless
+    /// the budget has memory to spare.
+    pub fn try_buffer(&self, bytes: usize) -> Option<(Buffer, Share)> {
+        let mut share = self.memory.try_spare(bytes)?;
+        let buffer = self.buffers.take_unaligned(bytes);
+        share.resize(buffer.allocated_bytes());
+        Some((buffer, share))
     }
 
     /// Brings the gauges up to date.

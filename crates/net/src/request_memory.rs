@@ -146,6 +146,20 @@ impl RequestMemory {
         budget.try_take(bytes)
     }
 
+    /// Reserves memory for a response that can also do without. Such responses take at most half of the
+    /// budget for large ones, so that they delay no normal request.
+    pub(crate) fn try_spare(&self, bytes: usize) -> Option<Share> {
+        let budget = &self.large;
+        let fits = |used: u64| {
+            let next = used.saturating_add(bytes as u64);
+            (next <= budget.limit / 2 && !budget.has_waiters()).then_some(next)
+        };
+        let taken = budget
+            .used
+            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits);
+        taken.is_ok().then(|| Share::new(budget, bytes))
+    }
+
     /// Accounts for a response that is already in memory. This may exceed the limit and make other
     /// requests wait.
     pub(crate) fn for_existing_response(&self, bytes: usize) -> Share {
@@ -393,6 +407,19 @@ mod tests {
         let less = less.now_or_never().unwrap();
         drop((second, more, less));
         assert_eq!(memory.used_bytes(), 0);
+    }
+
+    #[tokio::test]
+    async fn spare_memory_is_limited_and_yields_to_waiters() {
+        let memory = RequestMemory::new(16 << 20, Clock::system());
+        assert!(memory.try_spare(3 * MIB + 1).is_none());
+        let first = memory.try_spare(2 * MIB).unwrap();
+        assert!(memory.try_spare(2 * MIB).is_none());
+        let mut large = std::pin::pin!(memory.for_request(None, 5 * MIB));
+        assert!(large.as_mut().now_or_never().is_none());
+        assert!(memory.try_spare(1).is_none());
+        drop(first);
+        assert!(large.now_or_never().is_some());
     }
 
     #[tokio::test]

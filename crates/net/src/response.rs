@@ -13,7 +13,7 @@ use crate::request_memory::Share;
 /// A part of a response. Parts are sent without being concatenated.
 #[derive(Debug, Clone)]
 pub enum Part {
-    /// Encoded bytes, or bytes from the chunk cache.
+    /// Encoded bytes, or records from the chunk cache or from a file.
     Bytes(Bytes),
     /// A batch from the in-memory tail of a log.
     Batch(Arc<Batch>),

@@ -23,6 +23,8 @@ pub struct ClientConnection {
     pub listener: Arc<str>,
     /// The client's identity.
     pub principal: Principal,
+    /// Whether a file range in a response goes to the socket without being read again.
+    pub has_sendfile: bool,
 }
 
 /// Handles requests.

@@ -49,9 +49,7 @@ pub(super) async fn read(
     let job = broker.io.run(move || {
         let read = match cold {
             Some(read) => read,
-            None => {
-                Reader::of(&partition).read_local(offset, READ_BYTES, visible.upper, true, true)?
-            }
+            None => Reader::of(&partition).read_local(offset, READ_BYTES, visible.upper)?,
         };
         if read.end_offset <= offset {
             return Err(PartitionError::Moved);

@@ -372,6 +372,8 @@ impl World {
             peer: SocketAddr::from(([127, 0, 0, 1], 1)),
             listener: "PLAINTEXT".into(),
             principal: Principal::anonymous(),
+            // The runs of a history take turns with both ways of sending.
+            has_sendfile: self.run_number % 2 == 1,
         };
         let mut session = <Broker as Service>::Session::default();
         let slot = self

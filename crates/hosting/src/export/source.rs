@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_env::{Pool, yield_on_any_thread};
-use strandline_log::{Log, LogError};
+use strandline_env::{Buffer, Pool, yield_on_any_thread};
+use strandline_log::{FetchPart, Log, LogError, LogRead};
 use strandline_recovery::RecoveryError;
 use strandline_recovery::export::Refusal;
 use strandline_types::{LeaderEpoch, Offset};
@@ -44,15 +44,17 @@ type Batches = (Bytes, Range<Offset>, LeaderEpoch);
 pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
     let mut read = log.reader().read(from, READ_BYTES, range.end, true)?;
+    let buffer = Buffer::unpooled(read.file_bytes());
     if let Some(damage) = log
         .checker()
-        .verify(from, &mut read)?
+        .verify_into(from, &mut read, Some(buffer))?
         .filter(|_| read.parts.is_empty())
     {
         let path = log.folder().to_path_buf();
         let reason = damage.reason;
         return Err(LogError::Corrupt { path, reason }.into());
     }
+    verify_tail(log, &read)?;
     let bytes = read.join(STEP_BYTES, yield_on_any_thread)?;
     let batches = read.batches()?;
     let Some(first) = batches.first() else {
@@ -61,8 +63,17 @@ pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, Expor
     let Some(last) = batches.last() else {
         return Err(Refusal::DELETED.into());
     };
+    let offsets = from.min(first.header().base_offset)..last.header().next_offset();
+    Ok((bytes, offsets, last.header().partition_leader_epoch))
+}
+
+/// Checks the batches that come from memory. The log's checker covers only those of the files.
+fn verify_tail(log: &Log, read: &LogRead) -> Result<(), LogError> {
     let mut checked = 0;
-    for batch in &batches {
+    for part in &read.parts {
+        let FetchPart::Batch(batch) = part else {
+            continue;
+        };
         batch.verify_crc().map_err(|error| LogError::Corrupt {
             path: log.folder().to_path_buf(),
             reason: error.to_string(),
@@ -73,6 +84,5 @@ pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, Expor
             yield_on_any_thread();
         }
     }
-    let offsets = from.min(first.header().base_offset)..last.header().next_offset();
-    Ok((bytes, offsets, last.header().partition_leader_epoch))
+    Ok(())
 }

@@ -9,6 +9,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use strandline_env::Buffer;
 use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
 use strandline_tiering::{ChainCopy, Cutoff, PreparedRead, TieringError};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
@@ -59,6 +60,21 @@ pub struct ReadRequest {
     pub is_follower: bool,
     /// Whether the consumer sent its rack, which allows a follower to serve it (F-26).
     pub has_rack: bool,
+}
+
+/// The limits of a read from the local log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LocalRead {
+    /// The first offset to read.
+    pub offset: Offset,
+    /// The most bytes to return.
+    pub max_bytes: usize,
+    /// End of the readable records (exclusive).
+    pub upper: Offset,
+    /// Whether the first batch is returned even if it exceeds `max_bytes`.
+    pub min_one: bool,
+    /// Whether the result may keep batches of the tail alive.
+    pub may_hold: bool,
 }
 
 /// Reads a partition for consumers and followers.
@@ -189,16 +205,37 @@ impl<'p> Reader<'p> {
         Some(read.map_err(read_error))
     }
 
-    /// Reads from the local log, and ends before damaged batches. Uses in-memory batches only if
-    /// `may_hold` is set. Blocks on the disk.
+    /// Reads at least one batch of the local log into memory, and ends before damaged batches. Blocks on the disk.
     pub fn read_local(
         self,
         offset: Offset,
         max_bytes: usize,
         upper: Offset,
-        min_one: bool,
-        may_hold: bool,
     ) -> Result<LogRead, PartitionError> {
+        let wanted = LocalRead {
+            offset,
+            max_bytes,
+            upper,
+            min_one: true,
+            may_hold: true,
+        };
+        self.read_local_into(wanted, |bytes| Some(Buffer::unpooled(bytes)))
+    }
+
+    /// Reads from the local log, and ends before damaged batches. The result has file ranges, unless
+    /// `buffer_for` returns a buffer of the given size for their bytes. Blocks on the disk.
+    pub fn read_local_into(
+        self,
+        wanted: LocalRead,
+        buffer_for: impl FnOnce(usize) -> Option<Buffer>,
+    ) -> Result<LogRead, PartitionError> {
+        let LocalRead {
+            offset,
+            max_bytes,
+            upper,
+            min_one,
+            may_hold,
+        } = wanted;
         let log = &self.partition.log;
         let read = DiskWatch::of_log(log).read_to_send(|| {
             let mut read = match may_hold {
@@ -207,7 +244,9 @@ impl<'p> Reader<'p> {
                     .reader()
                     .read_from_files(offset, max_bytes, upper, min_one),
             }?;
-            Ok((log.checker().verify(offset, &mut read)?, read))
+            let file_bytes = Some(read.file_bytes()).filter(|bytes| *bytes > 0);
+            let buffer = file_bytes.and_then(buffer_for);
+            Ok((log.checker().verify_into(offset, &mut read, buffer)?, read))
         });
         match read {
             Ok((None, read)) => Ok(read),

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use strandline_env::Buffer;
 use strandline_log::{Log, LogError};
 use strandline_partition::work::{Key, Kind};
 use strandline_types::Offset;
@@ -40,7 +41,8 @@ fn read(log: &Log, offsets: Range<Offset>) -> Result<Option<Vec<u8>>, LogError> 
         return Ok(None);
     }
     let mut read = log.reader().read(start, MAX_BYTES, offsets.end, false)?;
-    if let Some(damage) = log.checker().verify(start, &mut read)? {
+    let buffer = Buffer::unpooled(read.file_bytes());
+    if let Some(damage) = log.checker().verify_into(start, &mut read, Some(buffer))? {
         let path = log.folder().to_path_buf();
         let reason = damage.reason;
         return Err(LogError::Corrupt { path, reason });

@@ -118,7 +118,7 @@ async fn read_at(
     }
     let partition = Arc::clone(partition);
     let read = node.host.io.run(move || {
-        let read = Reader::of(&partition).read_local(offset, max_bytes, visible.upper, true, true);
+        let read = Reader::of(&partition).read_local(offset, max_bytes, visible.upper);
         read.map_err(|error| error.to_string())?
             .join(usize::MAX, || ())
             .map_err(|error| error.to_string())

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use strandline_env::Buffer;
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::corruption::{BatchRange, CorruptRange, Damage, Patch};
@@ -31,6 +32,34 @@ impl LogChecker {
     /// Checks the file ranges of a read from `start`, which also loads them into the page cache.
     /// Shortens the read to the batches before the first damage, and returns that. Blocks.
     pub fn verify(&self, start: Offset, read: &mut LogRead) -> Result<Option<Damage>, LogError> {
+        self.verify_parts(start, read, None)
+    }
+
+    /// Like [`LogChecker::verify`]. With a `buffer`, it replaces the file ranges with the bytes that it has
+    /// checked, so the caller need not read them again.
+    ///
+    /// # Panics
+    /// Panics if the buffer is smaller than [`LogRead::file_bytes`].
+    pub fn verify_into(
+        &self,
+        start: Offset,
+        read: &mut LogRead,
+        buffer: Option<Buffer>,
+    ) -> Result<Option<Damage>, LogError> {
+        let Some(mut buffer) = buffer else {
+            return self.verify(start, read);
+        };
+        let damage = self.verify_parts(start, read, Some(buffer.bytes_mut()))?;
+        read.replace_files(&buffer.freeze());
+        Ok(damage)
+    }
+
+    fn verify_parts(
+        &self,
+        start: Offset,
+        read: &mut LogRead,
+        mut buffer: Option<&mut [u8]>,
+    ) -> Result<Option<Damage>, LogError> {
         let mut epochs = None;
         let mut size = 0;
         for at in 0..read.parts.len() {
@@ -54,7 +83,10 @@ impl LogChecker {
                 epochs: epochs
                     .get_or_insert_with(|| self.local.lock_state().epochs.history.clone()),
             };
-            let found = batches.first_damage();
+            let found = match &mut buffer {
+                Some(buffer) => batches.load(&mut buffer[size..size + slice.len]),
+                None => batches.first_damage(),
+            };
             if let Some(damage) =
                 found.map_err(|e| LogError::io("read", &*self.local.folder(), e))?
             {

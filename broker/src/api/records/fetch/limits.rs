@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use strandline_types::{IsolationLevel, millis_or_zero, size_or_zero};
+use strandline_wire::ENVELOPE_TAG;
 use strandline_wire::messages::FetchRequest;
 
 use crate::api::context::RequestContext;
@@ -25,6 +26,10 @@ pub(super) struct Limits {
     pub(super) selects_replicas: bool,
     /// Whether the response may keep in-memory batches alive. If not, it is sent from the files.
     pub(super) may_hold_batches: bool,
+    /// The broker needs the bytes of the records, for example to encrypt or to compress them.
+    pub(super) needs_bytes: bool,
+    /// The connection's next fetch probably continues where this one ends.
+    pub(super) is_sequential: bool,
     /// The replication rate limit is exceeded, so throttled partitions return no records.
     pub(super) is_over_rate: bool,
     /// The follower waits for its round, so no partition returns records (Z-3).
@@ -48,6 +53,9 @@ impl Limits {
             has_rack: !is_follower && !request.rack_id.is_empty(),
             selects_replicas: context.broker.config.selects_replicas(),
             may_hold_batches: true,
+            needs_bytes: !context.client.has_sendfile
+                || request.unknown_tagged_fields.contains_key(&ENVELOPE_TAG),
+            is_sequential: true,
             is_over_rate: false,
             awaits_round: false,
             defers_remote: false,

@@ -4,14 +4,17 @@
 //!
 //! Rules: F-4, F-62.
 
-use strandline_env::{Pool, PoolError};
-use strandline_hosting::{PartitionError, Reader};
+use strandline_env::PoolError;
+use strandline_hosting::{LocalRead, PartitionError, Reader};
+use tokio::sync::oneshot;
 
+use crate::api::context::RequestContext;
 use crate::api::records::fetch::budget::{Allowance, Budget};
 use crate::api::records::fetch::entry::{Entry, Reservation, State};
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
 use crate::api::records::fetch::plan::{Plan, plan};
+use crate::file_reads::FileReads;
 
 /// Returns an entry for each partition. Reads from memory up to the first partition that needs the
 /// disk or the bucket. All later ones stay unread too, because the budget is spent in request order.
@@ -35,18 +38,37 @@ pub(super) fn read_memory<'a>(
 
 /// Reads all queued entries in one job on the I/O pool. If the job fails, no entry changes.
 pub(super) async fn read_disk(
-    io: &Pool,
+    context: &RequestContext,
     entries: &mut [Entry<'_>],
     limits: Limits,
     mut budget: Budget,
 ) -> Result<(), PoolError> {
     let queued = entries.iter().filter(|entry| entry.is_queued());
     let requests: Vec<_> = queued.map(request_for_pool).collect();
-    let job = move || -> Vec<_> {
-        let read = |request| read_partition(request, &limits, &mut budget);
-        requests.iter().map(read).collect()
+    let ahead = limits
+        .is_sequential
+        .then_some(&context.shared.checked_ahead);
+    let keeps_bytes = limits.needs_bytes && limits.may_hold_batches;
+    let mut files = FileReads::new(&context.broker, keeps_bytes, ahead).await;
+    let (reply, mut replied) = oneshot::channel();
+    let job = move || {
+        let read = |request| read_partition(request, &limits, &mut budget, &mut files);
+        // The job continues while the response is sent.
+        if reply
+            .send(requests.iter().map(read).collect::<Vec<_>>())
+            .is_ok()
+        {
+            files.check_ahead();
+        }
     };
-    let reads = io.run(job).await?;
+    let reads = tokio::select! {
+        biased;
+        Ok(reads) = &mut replied => reads,
+        ended = context.broker.io.run(job) => {
+            ended?;
+            replied.try_recv().unwrap_or_default()
+        }
+    };
     let queued = entries.iter_mut().filter(|entry| entry.is_queued());
     for (entry, read) in queued.zip(reads) {
         (entry.state, entry.result) = read;
@@ -93,11 +115,12 @@ fn read_partition(
     request: &RequestedPartition,
     limits: &Limits,
     budget: &mut Budget,
+    files: &mut FileReads,
 ) -> (State, PartitionRead) {
-    let read = match try_read_partition(request, limits, budget) {
+    let read = match try_read_partition(request, limits, budget, files) {
         // Local retention deleted the records after the tier was chosen. Choose again, because
         // an error would make the consumer pause and refresh its metadata.
-        Err(PartitionError::Moved) => try_read_partition(request, limits, budget),
+        Err(PartitionError::Moved) => try_read_partition(request, limits, budget, files),
         read => read,
     };
     read.unwrap_or_else(|error| (State::Done, PartitionRead::from_error(error)))
@@ -107,25 +130,33 @@ fn try_read_partition(
     request: &RequestedPartition,
     limits: &Limits,
     budget: &mut Budget,
+    files: &mut FileReads,
 ) -> Result<(State, PartitionRead), PartitionError> {
     let offset = request.fetch.fetch_offset;
     let may_hold = limits.may_hold_batches;
     Ok(match plan(request, limits) {
         Plan::Local(partition, visible) => {
             let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
-            let read = Reader::of(partition).read_local(
+            let wanted = LocalRead {
                 offset,
                 max_bytes,
-                visible.upper,
+                upper: visible.upper,
                 min_one,
                 may_hold,
-            )?;
+            };
+            let (read, memory) = files.read(partition, wanted)?;
             budget.spend(read.size_in_bytes);
             let state = match read.size_in_bytes {
                 0 => State::NeedsBudget(offset),
                 _ => State::Done,
             };
-            (state, PartitionRead::local(visible, read))
+            (
+                state,
+                PartitionRead {
+                    memory,
+                    ..PartitionRead::local(visible, read)
+                },
+            )
         }
         Plan::Remote(visible) => {
             let state = match budget.reserve(request.fetch.max_bytes) {

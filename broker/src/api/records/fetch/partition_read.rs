@@ -37,7 +37,7 @@ pub(super) struct PartitionRead {
     pub(super) aborted: Vec<Aborted>,
     /// The topic name, which requests do not contain since version 13.
     pub(super) topic: Option<TopicName>,
-    /// The memory reserved for records read from the bucket.
+    /// The memory reserved for records read from the bucket or from a file.
     pub(super) memory: Option<Share>,
     /// The end offset of the records in the bucket. Only set for followers.
     pub(super) tiered_end: Option<Offset>,

@@ -63,14 +63,16 @@ async fn read_records<'a>(
     wanted: &'a [RequestedPartition],
     limits: &Limits,
 ) -> Pass<'a> {
-    let io = &context.broker.io;
     let mut budget = Budget::new(limits.max_bytes);
 
     let mut entries = read_memory(wanted, limits, &mut budget);
     if !entries.iter().any(Entry::is_queued) {
         return Pass::new(entries);
     }
-    if read_disk(io, &mut entries, *limits, budget).await.is_err() {
+    if read_disk(context, &mut entries, *limits, budget)
+        .await
+        .is_err()
+    {
         return Pass::new(entries);
     }
     let wait = RemoteWait::begin(context);
@@ -78,7 +80,10 @@ async fn read_records<'a>(
     let has_waited = entries.iter().any(Entry::is_remote);
 
     while let Some(unused) = queue_retries(&mut entries, round, limits.max_bytes) {
-        if read_disk(io, &mut entries, *limits, unused).await.is_err() {
+        if read_disk(context, &mut entries, *limits, unused)
+            .await
+            .is_err()
+        {
             break;
         }
         round = read_remote(context, &mut entries, wait).await;

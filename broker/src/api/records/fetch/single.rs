@@ -54,6 +54,9 @@ impl SingleRead {
             limits: Limits {
                 max_bytes: context.broker.queues.read_bytes(),
                 isolation,
+                // The queue needs the header of each batch, and keeps the records for all members.
+                needs_bytes: context.broker.queues.has_spare_memory(),
+                is_sequential: false,
                 ..Limits::new(context, &FetchRequest::default(), false)
             },
         }
