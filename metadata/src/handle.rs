@@ -8,6 +8,7 @@ mod membership;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use tokio::sync::watch;
@@ -439,7 +440,12 @@ impl Metadata {
     ///
     /// The last image stays readable, but it is not updated until the node restarts.
     pub async fn stopped(&self) -> String {
-        self.member.stopped().await
+        // Each heartbeat of raft wakes this wait. On a task of its own, it does not wake the caller's
+        // thread too, which is the main thread. Dropping `reason` ends the task.
+        let this = self.clone();
+        let (wait, reason) = async move { this.member.stopped().await }.remote_handle();
+        strandline_env::spawn("wait for raft to stop", wait);
+        reason.await
     }
 
     /// Transfers the quorum leadership to another voter if this node is the leader. Call this
