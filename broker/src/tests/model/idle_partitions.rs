@@ -88,7 +88,7 @@ async fn the_upload_delay_of_an_idle_partition_ends_on_time() {
     scanned.assert_idle().await;
     write(&scanned.world, TIERED, 1).await;
     scanned.assert_idle().await;
-    // Two periods end, and the last ten seconds lie in the period of the deadline.
+    // Two periods end, and the last ten seconds are in the period of the deadline.
     assert_eq!(scanned.visits_until_due(100).await, 12);
     // Due work stays in the scans until it is done.
     assert!(scanned.is_due().await);

@@ -2,7 +2,7 @@
 //!
 //! A scan visits a partition after [`Partition::note_change`], and after [`Visits::repeat`]. It
 //! visits all of them after new metadata, after a jump of the wall clock, and at the end of each
-//! period. That last rule also limits the delay of a change that nobody has reported.
+//! period. That last rule also limits the delay of an unreported change.
 
 use std::sync::Arc;
 
