@@ -82,7 +82,10 @@ struct Running(Tasks);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.0.state.send_modify(|state| state.running -= 1);
+        self.0.state.send_if_modified(|state| {
+            state.running -= 1;
+            state.running == 0
+        });
     }
 }
 
@@ -114,7 +117,11 @@ impl Tasks {
 
     #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
     fn spawn_boxed(&self, name: &'static str, future: BoxFuture<'static, ()>) {
-        self.state.send_modify(|state| state.running += 1);
+        // The main thread waits for a panic, so only that and the end of the last task notify.
+        self.state.send_if_modified(|state| {
+            state.running += 1;
+            false
+        });
         let running = Running(self.clone());
         let stop = self.stop.clone();
         let until_stopped = async move { stop.run_until(future).await };
@@ -239,5 +246,21 @@ mod tests {
         let (has_run, ran) = tokio::sync::oneshot::channel();
         tasks.spawn("late", async move { has_run.send(()).unwrap() });
         assert!(ran.await.is_err());
+    }
+
+    #[tokio::test]
+    async fn only_the_end_of_the_last_task_wakes_the_waiters() {
+        let tasks = Tasks::new();
+        let state = tasks.state.subscribe();
+        let (end, ended) = tokio::sync::oneshot::channel::<()>();
+        tasks.spawn("long", ended.map(drop));
+        tasks.spawn("short", async {});
+        while tasks.running() > 1 {
+            tokio::task::yield_now().await;
+        }
+        assert!(!state.has_changed().unwrap());
+        drop(end);
+        tasks.wait().await;
+        assert!(state.has_changed().unwrap());
     }
 }
