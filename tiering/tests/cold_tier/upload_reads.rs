@@ -5,11 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
+use prometheus_client::registry::Registry;
+use strandline_bucket::Bucket;
+use strandline_env::Clock;
 use strandline_records::{Batch, EndTransactionMarker};
 use strandline_tiering::{AbortedTransaction, EpochStart, RemoteTierOptions, SegmentSource};
 use strandline_types::{BrokerId, Offset};
 
-use crate::support::{MemorySegment, Spec, batch, bucket, id, lead, tier};
+use crate::support::{self, MemorySegment, Spec, batch, bucket, id, lead, tier};
 
 /// A range of a local log that counts how it is read.
 #[derive(Debug, Default)]
@@ -67,15 +70,14 @@ impl SegmentSource for Observed {
     }
 }
 
-fn options() -> RemoteTierOptions {
-    let bucket = bucket("memory:");
+fn options(bucket: Arc<Bucket>) -> RemoteTierOptions {
     RemoteTierOptions::new(bucket, "cluster", BrokerId(1), "/nowhere".into())
 }
 
 // H-15
 #[tokio::test]
 async fn only_a_range_with_an_abort_marker_needs_the_index_of_aborted_transactions() {
-    let partition = lead(&tier(options()), id(0), 0).await;
+    let partition = lead(&tier(options(bucket("memory:"))), id(0), 0).await;
     let mut end = 0;
     for (markers, index_reads) in [(&[][..], 0), (&[true, true], 0), (&[false, true], 1)] {
         // The first marker spans two reads.
@@ -99,10 +101,13 @@ async fn only_a_range_with_an_abort_marker_needs_the_index_of_aborted_transactio
 #[tokio::test]
 async fn later_upload_reuses_all_buffers_of_an_earlier_one() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = options();
-    // The store in memory would keep the buffers.
-    options.bucket = bucket(&format!("file://{}", dir.path().display()));
-    options.upload_memory_bytes = 160 << 20;
+    // The store in memory would keep the buffers. With a running clock, they could expire.
+    let url = format!("file://{}", dir.path().display());
+    let mut store_options = support::options();
+    let (clock, _time) = Clock::manual(0);
+    store_options.clock = clock;
+    let store = Bucket::open(&url, store_options, &mut Registry::default()).unwrap();
+    let options = options(store).for_remote_store();
     let partition = lead(&tier(options), id(0), 0).await;
     let sources = [1, 81].map(|base| {
         let batches = (base..base + 80).map(|offset| batch(offset, Spec::plain(1, 1_000_000, 0)));
