@@ -365,7 +365,8 @@ impl Recovery<'_> {
         let is_flushed = next_offset <= self.recovery_point;
         let abort_path = SegmentFile::TransactionIndex.path(self.folder, self.base);
         // This spares each idle log a flush of its directory.
-        let has_no_aborts = is_resumed && aborted.is_empty() && !abort_path.exists();
+        let has_no_aborts =
+            is_resumed && aborted.is_empty() && matches!(abort_path.try_exists(), Ok(false));
         if !has_no_aborts {
             write_transaction_index(self.folder, self.base, &aborted, is_flushed)?;
         }

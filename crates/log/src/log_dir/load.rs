@@ -307,7 +307,8 @@ impl Checkpoints {
         };
         let was_killed = !log_dir.was_clean && !log_dir.power_was_lost;
         // As in Kafka, an operator removes this checkpoint to have all batches checked.
-        let may_resume = was_killed && dir.join(checkpoint::RECOVERY_POINT).exists();
+        let may_resume =
+            was_killed && matches!(dir.join(checkpoint::RECOVERY_POINT).try_exists(), Ok(true));
         // Valid points stay on the disk, so that they also serve after a kill during this start.
         let resume_points = may_resume.then(|| StoredPoints::read(dir)).flatten();
         let mut stop_summary = None;
