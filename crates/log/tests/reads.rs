@@ -218,3 +218,23 @@ fn state_of_the_producers_within_a_segment_needs_few_reads() {
     }
     assert_same(&tiered, &replayed, 3);
 }
+
+#[test]
+fn state_of_the_producers_has_nothing_of_truncated_batches() {
+    let [truncated, direct] = [true, false].map(|has_old_batches| {
+        let fixture = Fixture::new(config(1 << 30), 0);
+        produce(&fixture, 0..1, 0);
+        let end = fixture.log().log_end_offset();
+        if has_old_batches {
+            produce(&fixture, 1..100, 0);
+            fixture.log().truncator().truncate_to(end).unwrap();
+        }
+        produce(&fixture, 0..40, 1);
+        let states = (50..200).step_by(25).map(|end| {
+            let range = LogRange::of(fixture.log(), 0, end).unwrap().unwrap();
+            range.producer_snapshot().unwrap()
+        });
+        states.collect::<Vec<_>>()
+    });
+    assert!(truncated == direct);
+}
