@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use strandline_config::LiveConfig;
 use strandline_console::Console;
 use strandline_env::{Clock, Pool, Tasks};
+use strandline_fetch_session::FetchSessions;
 use strandline_hosting::{
     CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, Tables,
 };
@@ -27,7 +28,6 @@ use crate::cluster::peers::Peers;
 use crate::coordinators::settings;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::export::Participant;
-use crate::fetch_session::FetchSessions;
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
 use crate::security::authorization::Authorization;

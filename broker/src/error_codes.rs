@@ -3,6 +3,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use strandline_coordinator::AppendError as CoordinatorAppendError;
+use strandline_fetch_session::SessionError;
 use strandline_group_coordinator::GroupError;
 use strandline_hosting::{CommitError, PartitionError};
 use strandline_log::AppendError;
@@ -15,7 +16,6 @@ use strandline_wire::ErrorCode;
 use crate::api::transactions::admission::Generation;
 use crate::cluster::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
-use crate::fetch_session::SessionError;
 use crate::share::queue::Closed;
 
 /// The error code and the message for one item of a request.

@@ -12,7 +12,6 @@ mod console;
 mod coordinators;
 mod error_codes;
 mod export;
-mod fetch_session;
 mod file_reads;
 mod history;
 mod import;

@@ -2,4 +2,3 @@
 
 pub(crate) mod followed;
 pub(crate) mod followers;
-pub(crate) mod rotation;

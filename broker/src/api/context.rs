@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use strandline_fetch_session::Watch;
 use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
@@ -45,6 +46,8 @@ pub(super) struct ConnectionState {
     /// The stream of the responses to a follower in another zone.
     pub(super) compressor: Mutex<Compressor>,
     pub(super) checked_ahead: CheckedAhead,
+    /// The watch of the fetches without a session. They run one after another.
+    pub(super) fetch_watch: Arc<Watch>,
 }
 
 impl RequestContext {

@@ -44,7 +44,7 @@ pub(crate) fn refresh(broker: &Broker) {
     sizes.stray_bytes.set(signed(strays.bytes));
     sizes.tail_bytes.set(signed(broker.tail.used_bytes()));
     refresh_transactions(broker, &partitions, now_ms);
-    sizes.fetch_sessions.set(signed(broker.sessions.len()));
+    sizes.fetch_sessions.set(signed(broker.sessions.count()));
     broker.network.refresh_metrics();
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Parallelism, Pool, PoolOptions, Shutdown, Tasks, open_file_limit};
+use strandline_fetch_session::FetchSessions;
 use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaManager};
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
@@ -31,7 +32,6 @@ use crate::coordinators::{
     ShareCoordinators, TransactionCoordinators,
 };
 use crate::export::Participant;
-use crate::fetch_session::FetchSessions;
 use crate::observability::health::{Health, Phase};
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use strandline_hosting::{Partition, PartitionError, Watch, Watchers};
+use strandline_fetch_session::{Interest, Watch, Watchers};
+use strandline_hosting::{Partition, PartitionError};
 use strandline_share::{ShareKey, SharePartition, StateError, Ticket};
 use strandline_types::{LeaderEpoch, Offset};
 use tokio::sync::{Notify, watch};
@@ -125,8 +126,8 @@ impl Queue {
 
     /// Wakes `watch` once, when a fetch may have more to do.
     pub(crate) fn watch(&self, watch: &Arc<Watch>) {
-        self.fetches.add(watch, 0);
-        self.partition.watch(watch, 0);
+        self.fetches.add(watch, 0, Interest::All);
+        self.partition.watch(watch, 0, Interest::Committed);
     }
 
     pub(super) fn start(&self, machine: SharePartition) {

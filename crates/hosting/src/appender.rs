@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use strandline_config::OutagePolicy;
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_env::TimedOut;
+use strandline_fetch_session::Change;
 use strandline_log::{AppendChecks, AppendError, Appended, VerificationGuard, VerificationRequest};
 use strandline_partition::Goal;
 use strandline_records::{Batch, EndTransactionMarker, ValidateOptions};
@@ -212,7 +213,7 @@ impl<'p> Appender<'p> {
                 .appender()
                 .append_imported(batch, before, epoch, now_ms)
         });
-        self.partition.watchers.wake();
+        self.partition.watchers.report(Change::Appended);
         result
     }
 
@@ -236,7 +237,7 @@ impl<'p> Appender<'p> {
         self.partition.traffic.record_append(bytes);
         if self.partition.is_replicated() {
             // Followers fetch the batch while the leader is still writing it.
-            self.partition.watchers.wake();
+            self.partition.watchers.report(Change::Appended);
         }
         Ok(appended)
     }

@@ -52,7 +52,6 @@ pub use export::tail::{TailEnd, export_tail, tail_end};
 pub use host::Host;
 pub use led_partition::{CommitHold, LedPartition};
 pub use partition::chain::Chain;
-pub use partition::watch::{Watch, Watchers};
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;
 pub use reads::aborted::{Aborted, LocalAborts};

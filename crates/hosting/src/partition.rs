@@ -19,15 +19,16 @@ pub(crate) mod settings;
 pub(crate) mod suspected_damage;
 mod urgent_work;
 pub(crate) mod wait;
-pub(crate) mod watch;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use strandline_config::TopicConfig;
 use strandline_env::Clock;
+use strandline_fetch_session::{Change, Interest, Token, Watch, Watchers};
 use strandline_log::{Log, LogConfig, LogError};
 use strandline_metadata::PartitionImage;
 use strandline_partition::tiering::Progress;
@@ -43,10 +44,12 @@ use crate::partition::changed::{Armed, Scanner};
 use crate::partition::fenced_log::FencedLog;
 use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
-use crate::partition::watch::{Watch, Watchers};
 
 pub(crate) use error::compare_epochs;
 pub use error::{CommitError, PartitionError};
+
+/// A change of role takes less than this, unless it waits for the disk.
+const ROLE_WAIT: Duration = Duration::from_millis(1);
 
 pub(crate) type Replica = strandline_partition::Replica<Wait, Chain>;
 
@@ -73,6 +76,8 @@ pub struct Partition {
     /// Held during a change of role, and while a follower changes its log.
     role_changes: Mutex<()>,
     pub(crate) watchers: Watchers,
+    /// When this replica last served a consumer as a follower, in monotonic ms.
+    pub(crate) last_follower_read_ms: AtomicI64,
     pub(crate) room: AppendRoom,
     pub(crate) broker_context: Arc<BrokerContext>,
     pub(crate) clock: Clock,
@@ -114,6 +119,7 @@ impl Partition {
             replica: Mutex::new(replica),
             role_changes: Mutex::default(),
             watchers: Watchers::default(),
+            last_follower_read_ms: AtomicI64::new(i64::MIN),
             traffic: client_load::Traffic::default(),
             room: AppendRoom::default(),
             broker_context: Arc::clone(broker_context),
@@ -238,6 +244,11 @@ impl Partition {
     /// Delays changes of role. The caller may wait for the disk in the meantime.
     pub(crate) fn keep_role(&self) -> MutexGuard<'_, ()> {
         self.role_changes.lock()
+    }
+
+    /// Like [`Partition::keep_role`], for an async task. Returns `None` if the holder waits for the disk.
+    pub(crate) fn try_keep_role(&self) -> Option<MutexGuard<'_, ()>> {
+        self.role_changes.try_lock_for(ROLE_WAIT)
     }
 
     /// Locks the role and its data. The lock is not reentrant, and most methods here take it.
@@ -467,17 +478,24 @@ impl Partition {
         self.commit_written();
     }
 
-    /// Wakes `watch` with `token` at the next change that readers can see (F-6).
-    pub fn watch(&self, watch: &Arc<Watch>, token: u64) {
-        self.watchers.add(watch, token);
+    /// Wakes `watch` with `token` at the next change of its `interest` (F-6).
+    pub fn watch(&self, watch: &Arc<Watch>, token: Token, interest: Interest) {
+        self.watchers.add(watch, token, interest);
     }
 
     /// On the leader, commits the records that all in-sync replicas have written (P-82). Then
-    /// notifies the waiters.
+    /// notifies the waiters and all fetches.
     pub fn commit_written(&self) {
+        self.commit();
+        self.watchers.wake();
+    }
+
+    /// Returns `true` if the high watermark advanced.
+    fn commit(&self) -> bool {
         let replica = self.replica();
-        self.raise_high_watermark(&replica);
+        let has_committed = self.raise_high_watermark(&replica);
         self.notify_waiters(replica);
+        has_committed
     }
 
     /// Returns `true` if the high watermark advanced. Without the lock, it could pass a follower
@@ -498,7 +516,7 @@ impl Partition {
         })
     }
 
-    /// Releases the lock, completes the waiters that have reached their goal, and wakes the fetches.
+    /// Releases the lock, and completes the waiters that have reached their goal.
     pub(crate) fn notify_waiters(&self, mut replica: MutexGuard<'_, Replica>) {
         let written = self.log.written_end_offset();
         let committed = self.log.high_watermark();
@@ -508,7 +526,12 @@ impl Partition {
             .map(|waiters| waiters.take_reached(written, committed));
         drop(replica);
         Wait::end_all(reached.unwrap_or_default(), Ok(()));
-        self.watchers.wake();
+    }
+
+    /// Like [`Partition::notify_waiters`], after the high watermark has advanced. Also tells the fetches.
+    pub(crate) fn notify_committed(&self, replica: MutexGuard<'_, Replica>) {
+        self.notify_waiters(replica);
+        self.watchers.report(Change::Committed);
     }
 
     /// Fails the waiters that `is_wanted` selects, and wakes the fetches.
@@ -524,7 +547,13 @@ impl Partition {
     /// Handles the result of a write by the log directory's writer.
     fn on_written(&self, written: Result<Offset, LogError>) {
         match written {
-            Ok(_) => self.commit_written(),
+            Ok(_) => {
+                if self.commit() {
+                    self.watchers.report(Change::Committed);
+                }
+                // A follower that is served from the files sees only written records.
+                self.watchers.report(Change::Appended);
+            }
             // The writer retries once there is space, so the records may still be committed. Keep
             // the callbacks, because the coordinators need the final outcome.
             Err(LogError::DiskFull(_)) => self.fail_waiters(CommitError::Storage, Wait::is_request),

@@ -6,13 +6,13 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use strandline_fetch_session::Rotation;
 use strandline_hosting::Partition;
 
 use crate::replication::followed::Key;
-use crate::replication::rotation::Rotation;
 
 /// The longest time between two checks of an idle partition.
-const MAX_IDLE_MS: i64 = 5_000;
+const MAX_IDLE_MS: i64 = 15_000;
 
 /// The partitions of one fetcher.
 #[derive(Debug, Default)]

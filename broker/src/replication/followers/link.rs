@@ -17,7 +17,7 @@ use crate::replication::followed::{Lane, Path};
 
 /// The Fetch version that followers use. It has topic ids and a separate field for the replica
 /// state.
-const FETCH_VERSION: i16 = 16;
+const FETCH_VERSION: i16 = 18;
 
 pub(super) struct Link {
     broker: Arc<Broker>,

@@ -39,12 +39,15 @@ pub(super) fn request(
             true => position.offset + 1,
             false => position.log_start,
         };
+        // The leader remembers which high watermark it has sent, so the request need not change with it.
+        let high_watermark = if position.has_consumers { -1 } else { i64::MAX };
         let sent = FetchPartition::default()
             .with_partition(key.1)
             .with_current_leader_epoch(position.leader_epoch)
             .with_fetch_offset(position.offset)
             .with_last_fetched_epoch(position.last_epoch)
             .with_log_start_offset(log_start)
+            .with_high_watermark(high_watermark)
             .with_partition_max_bytes(round_bytes.unwrap_or(settings.replica_fetch_max_bytes));
         topics.entry(key.0).or_default().push(sent);
     }

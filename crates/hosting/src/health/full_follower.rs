@@ -56,6 +56,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
         is_outdated: false,
         may_diverge: false,
         may_lack_marker: false,
+        has_consumers: false,
     }))
 }
 

@@ -8,6 +8,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use strandline_env::Buffer;
 use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
@@ -109,6 +110,10 @@ impl<'p> Reader<'p> {
         let as_follower = || self.partition.replica().epoch_for_consumers();
         if let Some(epoch) = request.has_rack.then(as_follower).flatten() {
             compare_epochs(request.current_leader_epoch, epoch)?;
+            let now_ms = self.partition.clock.monotonic_ms();
+            self.partition
+                .last_follower_read_ms
+                .store(now_ms, Ordering::Relaxed);
             // This follower may lag, so only the leader may report an out-of-range offset or a
             // diverging log.
             return match self.plan_in_log(request) {

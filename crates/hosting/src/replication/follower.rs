@@ -4,7 +4,10 @@
 //! **Leader changes**: operations that change the log delay changes of role, and do nothing if the
 //! leader epoch has changed. A late fetch response therefore cannot change a new leader's log.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
+use strandline_fetch_session::Change;
 use strandline_log::{AppendError, EpochEnd, LogError, RemoteStart};
 use strandline_metadata::ReplicaEnd;
 use strandline_partition::Goal;
@@ -19,6 +22,9 @@ use tokio::sync::oneshot;
 use crate::partition::wait::Wait;
 use crate::partition::{Partition, Replica};
 use crate::replication::{damage, divergence, set_aside};
+
+/// A follower expects a consumer's next fetch for this long.
+const CONSUMER_MEMORY_MS: i64 = 30_000;
 
 /// The parameters of a follower's next fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +47,8 @@ pub struct FollowerPosition {
     pub may_diverge: bool,
     /// Whether it also has an open transaction, whose marker the leader may have deleted.
     pub may_lack_marker: bool,
+    /// Whether consumers read from this replica, and therefore wait for its high watermark.
+    pub has_consumers: bool,
 }
 
 impl FollowerPosition {
@@ -147,6 +155,11 @@ impl<'p> Follower<'p> {
         stored < local || self.partition.settings().topic.remote_storage_enable
     }
 
+    /// Returns `true` if [`Follower::position`] would wait for a step that waits for the disk.
+    pub fn is_busy(self) -> bool {
+        self.partition.try_keep_role().is_none()
+    }
+
     /// Returns the position to fetch from. Returns `None` if there is no leader to follow or the
     /// log is not ready.
     pub fn position(self) -> Option<FollowerPosition> {
@@ -179,7 +192,16 @@ impl<'p> Follower<'p> {
             is_outdated: false,
             may_diverge,
             may_lack_marker: may_diverge && log.producers().open_transactions().count > 0,
+            has_consumers: self.has_consumers(),
         })
+    }
+
+    fn has_consumers(self) -> bool {
+        let partition = self.partition;
+        let last_read_ms = partition.last_follower_read_ms.load(Ordering::Relaxed);
+        let is_recent = || partition.clock.monotonic_ms() - last_read_ms < CONSUMER_MEMORY_MS;
+        // A consumer's session does not read an idle partition, but it keeps watching it.
+        last_read_ms > i64::MIN && (is_recent() || partition.watchers.has_consumer())
     }
 
     /// Returns `true` if a response of the current leader has shown that both logs match.
@@ -490,7 +512,7 @@ impl<'p> Follower<'p> {
             .set_high_watermark(committed.min(self.partition.log.written_end_offset()))
             > before
         {
-            self.partition.watchers.wake();
+            self.partition.watchers.report(Change::Committed);
         }
     }
 }

@@ -71,7 +71,7 @@ impl<'p> Leader<'p> {
         }
         // Wake waiters only on progress. Needless wake-ups would cost more than the fetch.
         match self.partition.raise_high_watermark(&replica) {
-            true => self.partition.notify_waiters(replica),
+            true => self.partition.notify_committed(replica),
             false => drop(replica),
         }
         if offset >= self.partition.log.high_watermark() && !is_in_sync {
@@ -225,7 +225,7 @@ impl<'p> Leader<'p> {
         let leader_epoch = term.epoch();
         self.keep_tombstones(&term.isr);
         if has_committed {
-            partition.notify_waiters(replica);
+            partition.notify_committed(replica);
         }
         proposal.map(|proposal| AlterPartition {
             topic_id: log.topic_id(),

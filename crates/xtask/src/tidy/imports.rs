@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -49,6 +49,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
         &["types", "env", "records", "bucket", "tiering"],
     ),
     ("replication", &["types"]),
+    ("fetch-session", &["types"]),
     ("partition", &["types", "replication"]),
     ("balancer", &["types", "replication"]),
     (
@@ -78,6 +79,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
             "log",
             "coordinator",
             "replication",
+            "fetch-session",
             "partition",
             "bucket",
             "tiering",
@@ -217,12 +219,21 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
             "import",
             "replay",
             "zones",
+            "fetch-session",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
     (
         "bench",
-        &["types", "env", "records", "wire", "log", "metadata"],
+        &[
+            "types",
+            "env",
+            "records",
+            "wire",
+            "log",
+            "metadata",
+            "fetch-session",
+        ],
     ),
     // Feeds random bytes to the parsers of untrusted input.
     (
@@ -269,7 +280,8 @@ const RESTRICTED: [(&str, &[&str]); 13] = [
     ("jsonwebtoken", &["security"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 11] = [
+const PURE: [&str; 12] = [
+    "fetch-session",
     "share",
     "partition",
     "balancer",

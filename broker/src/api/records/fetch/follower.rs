@@ -6,10 +6,10 @@
 //! change can delay a commit, but cannot commit a record that the follower lacks.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use futures::FutureExt;
-use strandline_hosting::{Leader, Side, Throttles, Watch};
+use strandline_fetch_session::{Interest, Token};
+use strandline_hosting::{Leader, Side, Throttles};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;
@@ -18,16 +18,15 @@ use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::{self, Pass};
 use crate::api::records::fetch::plan::{Plan, Reason, is_probe, plan};
+use crate::api::records::fetch::polled::Polled;
 use crate::api::records::fetch::reply;
-use crate::api::records::fetch::resolve::resolve;
 use crate::cluster::peers::Sender;
 use crate::error_codes;
-use crate::fetch_session::FetchContext;
 
 /// Reads until there is something to send or the wait times out (F-6, F-8), and responds.
 pub(super) async fn serve(
     context: &RequestContext,
-    mut fetch: FetchContext,
+    mut polled: Polled,
     mut limits: Limits,
     follower: Sender,
     route: Route<'_>,
@@ -35,78 +34,80 @@ pub(super) async fn serve(
     let clock = &context.broker.clock;
     let throttles = context.broker.replicas.throttles();
     let mut deadline = clock.after(limits.max_wait);
-    let session_watch = fetch.watch();
-    let watch = session_watch.clone().unwrap_or_default();
-    let mut wanted = resolve(context, &fetch, &limits, None);
-    record_positions(&follower, &mut wanted, &limits);
-    let has_nothing = wanted.is_empty() && session_watch.is_none();
+    record_positions(&follower, &mut polled.wanted, &limits);
     let mut unrecorded = BTreeSet::new();
     let mut turn = None;
     loop {
-        let (tokens, reported) = fetch.tokens_and_reported();
-        unrecorded.extend(subscribe(&follower, &mut wanted, &watch, &tokens));
-        limits.is_over_rate =
-            wanted.iter().any(|w| w.is_throttled) && !throttles.has_room(Side::Leader);
+        polled.subscribe(
+            |wanted| match wanted.fetch.awaits_high_watermark || route.has_rounds() {
+                true => Interest::All,
+                false => Interest::Appended,
+            },
+        );
+        unrecorded.extend(tokens_without_position(&follower, &polled.wanted));
+        let has_throttled = mark_throttled(&follower, &mut polled.wanted);
+        limits.is_over_rate = has_throttled && !throttles.has_room(Side::Leader);
         if limits.is_over_rate {
             deadline = deadline.min(clock.after(Throttles::RETRY));
         }
         limits.awaits_round = route.has_rounds() && turn.is_none();
-        let pass = pass::read(context, &wanted, &limits).await;
+        let pass = pass::read(context, &polled.wanted, &limits).await;
         let needs_turn = pass.has_withheld_records(&limits);
         // A round comes first, or a follower that always gets a quick response would miss all.
         if needs_turn && let Some(now) = route.turn().now_or_never() {
             turn = Some(now);
             continue;
         }
+        // Without a session, nothing remembers which offsets the follower knows.
+        let has_session = polled.session.session_id() != 0;
         if turn.is_some()
             || pass.is_enough(&limits)
-            || pass.has_offset_update(&reported, &limits)
-            || has_nothing
+            || has_session && pass.has_offset_update(&limits)
+            || polled.has_nothing()
             || clock.instant() >= deadline
         {
             // The follower does not repeat a position, so the next request must record these.
-            unrecorded.into_iter().for_each(|token| watch.wake(token));
+            for token in unrecorded {
+                polled.watch.wake(token);
+            }
             charge_throttled(throttles, &pass);
             let turn = turn.map(|turn| (turn, pass.is_full(&limits)));
-            let response = reply::build(context, &fetch, &limits, pass);
+            let response = reply::build(context, &polled.session, &limits, pass);
             return route.send(response, turn).await;
         }
-        let outcomes = pass.outcomes();
-        // Release the memory for other requests while this fetch waits.
-        drop(pass);
+        // This releases the memory for other requests while the fetch waits.
+        let outcomes = pass.into_outcomes();
         tokio::select! {
             biased;
             next = route.turn(), if needs_turn => turn = Some(next),
-            _ = clock.timeout_at(deadline, watch.changed()) => {}
+            _ = clock.timeout_at(deadline, polled.watch.changed()) => {}
         }
-        if session_watch.is_none() {
-            watch.take_changed();
-        }
-        fetch.refresh(&outcomes);
-        wanted = resolve(context, &fetch, &limits, None);
+        polled.refresh(context, &limits, outcomes);
     }
 }
 
-/// Lets the partitions wake this fetch, and marks the throttled ones. Returns the tokens of those
-/// that do not have the follower's position.
-fn subscribe(
+/// Returns the tokens of the partitions that do not have the follower's position.
+fn tokens_without_position(
     follower: &Sender,
-    wanted: &mut [RequestedPartition],
-    watch: &Arc<Watch>,
-    tokens: &[u64],
-) -> Vec<u64> {
-    let mut unrecorded = Vec::new();
-    for (at, w) in wanted.iter_mut().enumerate() {
-        if let Ok(partition) = &w.partition {
-            w.is_throttled = Side::Leader.is_throttled(partition, follower.broker_id);
-            let token = tokens.get(at).copied().unwrap_or(0);
-            partition.watch(watch, token);
-            if Leader::of(partition).position_of(follower.broker_id) != Some(w.fetch.fetch_offset) {
-                unrecorded.push(token);
-            }
+    partitions: &[RequestedPartition],
+) -> impl Iterator<Item = Token> {
+    partitions.iter().filter_map(|wanted| {
+        let partition = wanted.partition.as_ref().ok()?;
+        let position = Leader::of(partition).position_of(follower.broker_id);
+        (position != Some(wanted.fetch.fetch_offset)).then_some(wanted.token)
+    })
+}
+
+/// Marks the partitions that the follower copies at a limited rate. Returns `true` if there are any.
+fn mark_throttled(follower: &Sender, partitions: &mut [RequestedPartition]) -> bool {
+    let mut has_throttled = false;
+    for wanted in partitions {
+        if let Ok(partition) = &wanted.partition {
+            wanted.is_throttled = Side::Leader.is_throttled(partition, follower.broker_id);
+            has_throttled |= wanted.is_throttled;
         }
     }
-    unrecorded
+    has_throttled
 }
 
 /// Reports the follower's fetch offset and log start offset to each partition.

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use strandline_fetch_session::{
+    ActivePartition, PartitionFetch, PartitionOutcome, Reported, Token,
+};
 use strandline_hosting::{Aborted, Partition, PartitionError, Visible};
 use strandline_log::{EpochEnd, FetchPart, LogRead};
 use strandline_net::{FileRange, Part, Share};
@@ -9,17 +12,38 @@ use strandline_types::{BrokerId, Offset, TopicName};
 use strandline_wire::ErrorCode;
 
 use crate::error_codes;
-use crate::fetch_session::{PartitionFetch, PartitionOutcome};
 
 /// A requested partition and the result of looking it up on this broker.
 #[derive(Debug, Clone)]
 pub(super) struct RequestedPartition {
     pub(super) partition: Result<Arc<Partition>, ErrorCode>,
     pub(super) fetch: PartitionFetch,
+    pub(super) token: Token,
+    /// The offsets that the client knows.
+    pub(super) reported: Reported,
+    /// What an earlier pass found, if the client was at the end and the partition has not changed since.
+    pub(super) idle_at: Option<Visible>,
     /// The follower catches up at a limited rate.
     pub(super) is_throttled: bool,
     /// The preferred read replica. If set, the consumer is redirected and gets no records (F-25).
     pub(super) read_replica: Option<BrokerId>,
+}
+
+impl RequestedPartition {
+    pub(super) fn new(
+        partition: Result<Arc<Partition>, ErrorCode>,
+        active: ActivePartition,
+    ) -> Self {
+        Self {
+            partition,
+            fetch: active.fetch,
+            token: active.token,
+            reported: active.reported,
+            idle_at: None,
+            is_throttled: false,
+            read_replica: None,
+        }
+    }
 }
 
 /// The result of reading one partition.

@@ -2,7 +2,8 @@
 //!
 //! Rules: F-4, F-6, F-7, F-31, F-60, F-62, F-64, F-66, F-67.
 
-use strandline_hosting::Leader;
+use strandline_fetch_session::{PartitionOutcome, Token};
+use strandline_hosting::{Leader, Visible};
 use strandline_net::{FREE_BYTES, Part, Share};
 use strandline_types::IsolationLevel;
 use strandline_wire::ErrorCode;
@@ -15,7 +16,6 @@ use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::local::{read_disk, read_memory};
 use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
 use crate::api::records::fetch::remote::{RemoteWait, Round, read_remote};
-use crate::fetch_session::{PartitionOutcome, Reported};
 
 /// The result of one pass over all partitions.
 #[derive(Debug)]
@@ -29,6 +29,14 @@ pub(super) struct Pass<'a> {
     must_respond: bool,
     /// The memory reserved for the in-memory batches of the response.
     pub(super) memory: Option<Share>,
+}
+
+/// What a fetch keeps of a pass while it waits, in request order.
+#[derive(Debug)]
+pub(super) struct Outcomes {
+    pub(super) by_token: Vec<(Token, PartitionOutcome)>,
+    /// The offsets of the partitions in which the client is at the end.
+    pub(super) idle_at: Vec<Option<Visible>>,
 }
 
 /// Reads each partition once, without waiting for new records.
@@ -146,12 +154,13 @@ impl<'a> Pass<'a> {
 
     /// Returns whether the follower needs a new log start offset or high watermark now. A delay
     /// would block DeleteRecords requests or consumers that read from the follower.
-    pub(super) fn has_offset_update(&self, reported: &[Reported], limits: &Limits) -> bool {
-        reported.iter().zip(self.results()).any(|(known, read)| {
-            read.visible.is_some_and(|now| {
+    pub(super) fn has_offset_update(&self, limits: &Limits) -> bool {
+        self.entries.iter().any(|entry| {
+            let known = entry.request.reported;
+            let is_awaited = entry.request.fetch.awaits_high_watermark || limits.awaits_round;
+            entry.result.visible.is_some_and(|now| {
                 now.log_start_offset != known.log_start_offset
-                    || (limits.selects_replicas || limits.awaits_round)
-                        && now.high_watermark != known.high_watermark
+                    || is_awaited && now.high_watermark != known.high_watermark
             })
         })
     }
@@ -176,8 +185,23 @@ impl<'a> Pass<'a> {
     }
 
     /// Returns the results in the form that the session needs.
-    pub(super) fn outcomes(&self) -> Vec<PartitionOutcome> {
-        self.results().map(PartitionRead::outcome).collect()
+    pub(super) fn outcomes(&self) -> Vec<(Token, PartitionOutcome)> {
+        let outcome = |entry: &Entry<'_>| (entry.request.token, entry.result.outcome());
+        self.entries.iter().map(outcome).collect()
+    }
+
+    /// Drops the records, and releases their memory.
+    pub(super) fn into_outcomes(self) -> Outcomes {
+        let idle_at = |Entry {
+                           request, result, ..
+                       }: &Entry<'_>| {
+            let is_at_end = result.outcome().is_at_end(request.fetch.fetch_offset);
+            result.visible.filter(|_| is_at_end)
+        };
+        Outcomes {
+            by_token: self.outcomes(),
+            idle_at: self.entries.iter().map(idle_at).collect(),
+        }
     }
 
     /// Adds the topics and the redirections to the results, and computes the totals.
@@ -189,7 +213,10 @@ impl<'a> Pass<'a> {
         } in &mut entries
         {
             let is_readable = result.code == ErrorCode::None && result.diverging.is_none();
-            if let Ok(partition) = &request.partition {
+            // The name is needed only to count records and errors.
+            if let Ok(partition) = &request.partition
+                && (result.bytes > 0 || !is_readable)
+            {
                 result.topic = Some(partition.id.topic.clone());
             }
             result.read_replica = request.read_replica.filter(|_| is_readable);

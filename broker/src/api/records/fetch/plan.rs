@@ -42,6 +42,9 @@ impl Reason {
 
 /// Plans one partition. Call it just before the read, because retention can change the tier.
 pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<'a> {
+    if let Some(visible) = wanted.idle_at {
+        return Plan::NoRecords(Reason::AtEnd(visible));
+    }
     let partition = match &wanted.partition {
         Ok(partition) => partition,
         Err(code) => return Plan::NoRecords(Reason::Rejected(*code)),

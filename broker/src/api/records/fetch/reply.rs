@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use strandline_fetch_session::{FetchContext, PartitionFetch};
 use strandline_hosting::Aborted;
 use strandline_net::{Outcome, Part, Share};
 use strandline_types::IsolationLevel;
@@ -9,6 +10,7 @@ use strandline_wire::{
     AbortedTransaction, EpochEndOffset, ErrorCode, FetchPartitionHead, FetchResponseHead,
     FetchTopicHead, encode_fetch_response,
 };
+use uuid::Uuid;
 
 use crate::api::context::RequestContext;
 use crate::api::records::fetch::limits::Limits;
@@ -16,7 +18,6 @@ use crate::api::records::fetch::partition_read::PartitionRead;
 use crate::api::records::fetch::pass::Pass;
 use crate::api::records::leader_hints::LeaderHints;
 use crate::api::records::splice::splice;
-use crate::fetch_session::{FetchContext, PartitionFetch};
 
 pub(super) fn build(
     context: &RequestContext,
@@ -33,7 +34,7 @@ pub(super) fn build(
     };
     // The records, in the order of the partitions in `head`.
     let mut by_topic: Vec<Vec<Vec<Part>>> = Vec::new();
-    let mut positions = HashMap::new();
+    let mut positions = TopicPositions::default();
     let mut hints = LeaderHints::for_fetch(limits.has_rack && limits.selects_replicas);
     let mut memory: Vec<Share> = pass.memory.into_iter().collect();
     for (entry, is_included) in pass.entries.into_iter().zip(included) {
@@ -64,15 +65,15 @@ pub(super) fn build(
         // Each topic gets one entry, even if its partitions are interleaved with other topics
         //
         let key = (requested.key.topic_id, requested.key.topic.as_str());
-        let at = *positions.entry(key).or_insert_with(|| {
+        let at = positions.of(key);
+        if at == head.topics.len() {
             head.topics.push(FetchTopicHead {
                 name: requested.key.topic.clone(),
                 topic_id: requested.key.topic_id,
                 partitions: Vec::new(),
             });
             by_topic.push(Vec::new());
-            head.topics.len() - 1
-        });
+        }
         let mut partition = partition_head(context.version(), requested, isolation, &read);
         if context.version() >= 16 && !is_follower {
             partition.current_leader =
@@ -92,6 +93,34 @@ pub(super) fn build(
         records,
         memory,
     )
+}
+
+/// A topic's id and name, as the request has them.
+type TopicKey<'a> = (Uuid, &'a str);
+
+/// Numbers the topics of a response in the order of their first partitions.
+#[derive(Default)]
+struct TopicPositions<'a> {
+    /// The last topic. Most partitions follow another of their topic, and need no lookup.
+    last: Option<(TopicKey<'a>, usize)>,
+    /// The topics that were the last one before.
+    earlier: HashMap<TopicKey<'a>, usize>,
+}
+
+impl<'a> TopicPositions<'a> {
+    fn of(&mut self, key: TopicKey<'a>) -> usize {
+        let position = match self.last {
+            None => 0,
+            Some((last, position)) if last == key => return position,
+            Some((last, position)) => {
+                self.earlier.insert(last, position);
+                let known = self.earlier.get(&key).copied();
+                known.unwrap_or(self.earlier.len())
+            }
+        };
+        self.last = Some((key, position));
+        position
+    }
 }
 
 fn partition_head(
@@ -145,5 +174,25 @@ fn aborted(aborted: &Aborted) -> AbortedTransaction {
     AbortedTransaction {
         producer_id: aborted.producer_id,
         first_offset: aborted.first_offset,
+    }
+}
+
+/// Returns a response that has only a top-level error (F-40) or a throttle time (W-9).
+pub(super) fn without_partitions(
+    context: &RequestContext,
+    code: ErrorCode,
+    session_id: i32,
+    throttle_time_ms: i32,
+) -> Outcome {
+    context.count_error(code.code());
+    let head = FetchResponseHead {
+        throttle_time_ms,
+        session_id,
+        error_code: code.code(),
+        ..FetchResponseHead::default()
+    };
+    match encode_fetch_response(&context.header, &head) {
+        Ok(frame) => Outcome::frame(frame.bytes),
+        Err(_) => Outcome::Close("a fetch response could not be encoded"),
     }
 }

@@ -1,5 +1,6 @@
 //! Finds and authorizes the partitions of a fetch.
 
+use strandline_fetch_session::{ActivePartition, PartitionFetch};
 use strandline_types::AclOperation::Read;
 use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
@@ -8,14 +9,13 @@ use crate::api::context::RequestContext;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::error_codes;
-use crate::fetch_session::{FetchContext, PartitionFetch};
 
-/// Looks up the partitions on every fetch, because an unknown topic id may become known (F-47). The
+/// Looks up the partitions for every read, because an unknown topic id may become known (F-47). The
 /// ACLs may change too, so the partitions of a session are authorized each time. A
 /// `rejection` of the sender applies to all partitions.
 pub(super) fn resolve(
     context: &RequestContext,
-    fetch: &FetchContext,
+    partitions: Vec<ActivePartition>,
     limits: &Limits,
     rejection: Option<ErrorCode>,
 ) -> Vec<RequestedPartition> {
@@ -33,23 +33,20 @@ pub(super) fn resolve(
         });
         found.map_err(error_codes::for_partition)
     };
-    let is_same_topic = |a: &PartitionFetch, b: &PartitionFetch| {
-        a.key.topic_id == b.key.topic_id && a.key.topic == b.key.topic
-    };
-    let mut wanted = Vec::with_capacity(fetch.partitions.len());
-    for of_topic in fetch.partitions.chunk_by(is_same_topic) {
-        let key = &of_topic[0].key;
-        let access = match rejection {
-            Some(code) => Err(code),
-            None if limits.is_follower => Ok(()),
-            None => context.require_for_records(Read, &key.topic, key.topic_id),
-        };
-        wanted.extend(of_topic.iter().map(|f| RequestedPartition {
-            partition: access.and_then(|()| find(f)),
-            fetch: f.clone(),
-            is_throttled: false,
-            read_replica: None,
-        }));
+    let mut wanted: Vec<RequestedPartition> = Vec::with_capacity(partitions.len());
+    let mut access = Ok(());
+    for active in partitions {
+        let key = &active.fetch.key;
+        let previous = wanted.last().map(|previous| &previous.fetch.key);
+        if previous.is_none_or(|last| last.topic_id != key.topic_id || last.topic != key.topic) {
+            access = match rejection {
+                Some(code) => Err(code),
+                None if limits.is_follower => Ok(()),
+                None => context.require_for_records(Read, &key.topic, key.topic_id),
+            };
+        }
+        let partition = access.and_then(|()| find(&active.fetch));
+        wanted.push(RequestedPartition::new(partition, active));
     }
     wanted
 }

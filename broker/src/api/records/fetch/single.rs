@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_fetch_session::{ActivePartition, PartitionFetch, PartitionKey, Reported};
 use strandline_hosting::Partition;
 use strandline_net::Part;
 use strandline_types::{IsolationLevel, Offset};
@@ -15,7 +16,7 @@ use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass;
 use crate::api::records::fetch::plan::{Plan, plan};
 use crate::error_codes;
-use crate::fetch_session::{PartitionFetch, PartitionKey};
+
 use crate::share::run::Run;
 
 /// A read that has not started.
@@ -43,14 +44,15 @@ impl SingleRead {
             current_leader_epoch: -1,
             last_fetched_epoch: -1,
             log_start_offset: -1,
+            awaits_high_watermark: false,
+        };
+        let active = ActivePartition {
+            fetch,
+            token: 0,
+            reported: Reported::NOTHING,
         };
         Self {
-            wanted: [RequestedPartition {
-                partition: Ok(Arc::clone(partition)),
-                fetch,
-                is_throttled: false,
-                read_replica: None,
-            }],
+            wanted: [RequestedPartition::new(Ok(Arc::clone(partition)), active)],
             limits: Limits {
                 max_bytes: context.broker.queues.read_bytes(),
                 isolation,

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strandline_hosting::{Reader, Watch};
+use strandline_fetch_session::Watch;
+use strandline_hosting::Reader;
 use strandline_share::{PartitionId, SessionView, StateError};
 use strandline_types::{Offset, millis_or_zero};
 use strandline_wire::ErrorCode;

@@ -3,12 +3,12 @@
 
 /// The interval for few items.
 const MIN_INTERVAL_MS: i64 = 1_000;
-/// With more items, the interval grows to keep this rate.
-const ITEMS_PER_MS: i64 = 2;
+/// With more items, the interval grows by this much for each, up to the caller's limit.
+const MS_PER_ITEM: i64 = 100;
 
 /// Returns each item once per interval.
 #[derive(Debug)]
-pub(crate) struct Rotation<T> {
+pub struct Rotation<T> {
     /// The items that the current round has not returned yet.
     waiting: Vec<T>,
     /// The number of items in the current round.
@@ -29,26 +29,32 @@ impl<T> Default for Rotation<T> {
 impl<T> Rotation<T> {
     /// Returns the items that have become due since the last call, some possibly twice. Calls `all`
     /// for the items of a new round.
-    pub(crate) fn take_due(
+    pub fn take_due(
         &mut self,
         now_ms: i64,
         max_interval_ms: i64,
         all: impl FnOnce() -> Vec<T>,
     ) -> Vec<T> {
-        let interval_ms = (self.total as i64 / ITEMS_PER_MS).max(MIN_INTERVAL_MS);
-        let interval_ms = interval_ms.min(max_interval_ms).max(1);
+        let mut interval_ms = self.interval_ms(max_interval_ms);
         let mut start_ms = self.round_start_ms.unwrap_or(now_ms - interval_ms);
         let mut due = Vec::new();
         if now_ms - start_ms >= interval_ms {
             due = std::mem::replace(&mut self.waiting, all());
             self.total = self.waiting.len();
-            start_ms = (start_ms + interval_ms).max(now_ms - interval_ms);
+            let end_ms = start_ms + interval_ms;
+            interval_ms = self.interval_ms(max_interval_ms);
+            start_ms = end_ms.max(now_ms - interval_ms);
         }
         self.round_start_ms = Some(start_ms);
         let left_ms = (start_ms + interval_ms - now_ms).clamp(0, interval_ms);
         let not_due = (self.total as i64 * left_ms / interval_ms) as usize;
         due.extend(self.waiting.drain(not_due.min(self.waiting.len())..));
         due
+    }
+
+    fn interval_ms(&self, max_interval_ms: i64) -> i64 {
+        let wanted_ms = (self.total as i64 * MS_PER_ITEM).max(MIN_INTERVAL_MS);
+        wanted_ms.min(max_interval_ms).max(1)
     }
 }
 
@@ -71,8 +77,8 @@ mod tests {
     #[test]
     fn many_items_get_a_longer_interval() {
         let mut rotation = Rotation::default();
-        rotation.take_due(0, 9_000, || vec![(); 6_000]);
-        assert_eq!(rotation.take_due(1_000, 9_000, Vec::new).len(), 2_000);
+        rotation.take_due(0, 9_000, || vec![(); 60]);
+        assert_eq!(rotation.take_due(1_000, 9_000, Vec::new).len(), 10);
     }
 
     proptest! {
