@@ -75,6 +75,18 @@ impl Peers {
         self.clients.lock().remove(&broker);
     }
 
+    /// Moves the connection to a broker to the caller's runtime.
+    pub(crate) async fn move_here(&self, broker: BrokerId) {
+        let client = self
+            .clients
+            .lock()
+            .get(&broker)
+            .map(|(client, _)| Arc::clone(client));
+        if let Some(client) = client {
+            client.move_here().await;
+        }
+    }
+
     /// Returns the value of [`SENDER_TAG`] for the next request.
     pub(crate) fn stamp(&self) -> Bytes {
         let mut me = self.me.lock();

@@ -29,11 +29,12 @@ use strandline_hosting::{
     Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, work,
 };
 use strandline_log::{EpochEnd, LogError};
-use strandline_net::CallError;
+use strandline_net::{CallError, Place, Placement};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use strandline_wire::{ErrorCode, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_TAG};
+use tokio::runtime::Handle;
 
 use crate::broker::Broker;
 use crate::replication::followed::{Lane, LanePartitions, key};
@@ -81,8 +82,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             loop {
                 for (lane, led) in of.followed.lanes() {
                     if known.insert(lane) {
-                        let work = Fetcher::new(&of, lane, led, &owners).run();
-                        of.tasks.spawn_until("follow a leader", &shutdown, work);
+                        Fetcher::new(&of, lane, led, &owners)
+                            .spawn(Handle::current(), shutdown.clone());
                     }
                 }
                 of.followed.new_lane().await;
@@ -109,6 +110,7 @@ struct Fetcher {
     disk_steps: DiskSteps,
     /// When the partitions last changed.
     changed_at: Option<Instant>,
+    placement: Placement,
 }
 
 /// The result of applying the response for one partition.
@@ -136,10 +138,29 @@ impl Fetcher {
             slow_writes: SlowWrites::default(),
             disk_steps: DiskSteps::default(),
             changed_at: None,
+            placement: Placement::default(),
         }
     }
 
-    async fn run(mut self) {
+    /// Starts the fetcher's task where its placement says. Like a client's connection, it runs on the event loop
+    /// while its responses are small.
+    fn spawn(mut self, workers: Handle, shutdown: Shutdown) {
+        let broker = Arc::clone(&self.broker);
+        let event_loop = (self.placement.place() == Place::EventLoop)
+            .then(|| broker.network.event_loop.handle());
+        let runtime = event_loop.flatten().unwrap_or(&workers).clone();
+        let _entered = runtime.enter();
+        broker
+            .tasks
+            .spawn_until("follow a leader", &shutdown.clone(), async move {
+                self.link.move_here().await;
+                self.fetch_until_move().await;
+                self.spawn(workers, shutdown);
+            });
+    }
+
+    /// Fetches until the fetcher must move to other threads.
+    async fn fetch_until_move(&mut self) {
         let clock = self.broker.clock.clone();
         let mut backoff = FIRST_BACKOFF;
         let mut is_unreachable = false;
@@ -161,7 +182,14 @@ impl Fetcher {
                 Ok(Some(response)) if self.session.handle_response(&response) => {
                     backoff = FIRST_BACKOFF;
                     is_unreachable = false;
+                    let best = Place::EventLoop.after_response(records_bytes(&response));
                     self.apply(response).await;
+                    if self
+                        .placement
+                        .moves_for(best, true, &self.broker.network.event_loop)
+                    {
+                        return;
+                    }
                 }
                 Ok(_) => self.session.reset(),
                 Err(error) => {
@@ -268,7 +296,7 @@ impl Fetcher {
         partition: &Arc<Partition>,
         now: Instant,
     ) -> Option<FollowerPosition> {
-        if self.disk_steps.has(&key(partition)) {
+        if self.disk_steps.has(&key(partition)) || Follower::of(partition).is_busy() {
             self.pauses.add(partition, now + STEP_WAIT);
             return None;
         }
@@ -454,6 +482,17 @@ impl Fetcher {
         }
         Outcome::Wait(RESTART_BACKOFF)
     }
+}
+
+fn records_bytes(response: &FetchResponse) -> usize {
+    let partitions = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions);
+    partitions
+        .flat_map(|data| &data.records)
+        .map(Bytes::len)
+        .sum()
 }
 
 fn tagged_offset(data: &PartitionData, tag: i32) -> Option<i64> {

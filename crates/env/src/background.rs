@@ -10,15 +10,14 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures::future::{BoxFuture, Either};
+use futures::future::BoxFuture;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::oneshot;
 
 use crate::batch_policy;
 use crate::clock::system_instant;
 use crate::parallelism::Parallelism;
 use crate::pools::lower_priority;
-use crate::tasks::{Task, spawn};
+use crate::tasks::{Task, run_on, spawn};
 
 /// With this nice value, a thread still gets a quarter of a processor next to a busy thread.
 const NICENESS: i32 = 5;
@@ -107,14 +106,7 @@ impl Background {
         if self.0.is_none() {
             return Some(future.await);
         }
-        let (_is_wanted, cancelled) = oneshot::channel::<()>();
-        let task = self.spawn(name, async move {
-            match futures::future::select(cancelled, future).await {
-                Either::Left(_) => None,
-                Either::Right((output, _)) => Some(output),
-            }
-        });
-        task.join().await?.ok()?
+        run_on(self.handle(), name, future).await
     }
 
     /// Polls `future` in the caller's task, but attaches its new sockets and tasks to this runtime.
@@ -198,6 +190,8 @@ impl Debt {
 
 #[cfg(test)]
 mod tests {
+    use tokio::sync::oneshot;
+
     use super::*;
 
     async fn is_in_background() -> bool {

@@ -7,8 +7,9 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
-use tokio::sync::watch;
+use futures::future::{BoxFuture, Either};
+use tokio::runtime::Handle;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::panic::message;
@@ -42,6 +43,26 @@ where
         name,
         handle: tokio::spawn(guarded(name, future.boxed())),
     }
+}
+
+/// Runs `future` as a task of `runtime`, or else of the caller's runtime. Returns `None` if the task
+/// panicked. Dropping the call cancels the task.
+pub(crate) async fn run_on<T: Send + 'static>(
+    runtime: Option<&Handle>,
+    name: &'static str,
+    future: BoxFuture<'static, T>,
+) -> Option<T> {
+    let (_is_wanted, cancelled) = oneshot::channel::<()>();
+    let task = {
+        let _entered = runtime.map(Handle::enter);
+        spawn(name, async move {
+            match futures::future::select(cancelled, future).await {
+                Either::Left(_) => None,
+                Either::Right((output, _)) => Some(output),
+            }
+        })
+    };
+    task.join().await?.ok()?
 }
 
 impl<T> Task<T> {

@@ -24,6 +24,9 @@ pub(crate) trait DirLog: Any + Send + Sync {
     /// Writes one turn of the pending items. `items` is the calling thread's reusable buffer.
     fn write_turn(&self, items: &mut Vec<WriteItem>);
 
+    /// Returns `true` if the next turn only copies a few batches to the page cache.
+    fn has_short_turn(&self) -> bool;
+
     /// Returns `true` if the last turn took long, so that other logs should not wait for the next.
     fn is_slow(&self) -> bool;
 

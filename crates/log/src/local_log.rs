@@ -31,6 +31,7 @@ use crate::roll::jitter;
 use crate::segment::{Segment, SegmentFile, SegmentId};
 use crate::swap_steps::SWAP;
 use crate::tail::Tail;
+use crate::writers::short_turn;
 use crate::{producer_snapshot, sys};
 use epoch_cache::EpochCache;
 use files::{LogFiles, next_number};
@@ -224,7 +225,7 @@ impl LocalLog {
             && let Some(owner) = self.owner.upgrade()
         {
             state.queue.is_scheduled = true;
-            self.dir().queue.push(owner);
+            short_turn::schedule(&self.dir(), owner, &state.queue);
         }
     }
 

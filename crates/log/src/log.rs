@@ -351,6 +351,10 @@ impl DirLog for Log {
         self.writer.write_turn(items);
     }
 
+    fn has_short_turn(&self) -> bool {
+        self.writer.has_short_turn()
+    }
+
     fn is_slow(&self) -> bool {
         self.writer.is_slow()
     }

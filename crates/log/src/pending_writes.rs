@@ -7,6 +7,9 @@ use strandline_types::Offset;
 
 use crate::transaction_index::AbortedTransaction;
 
+/// Copying this much to the page cache takes about as long as waking a thread.
+const SHORT_TURN_BYTES: usize = 64 << 10;
+
 /// The pending writes of a log.
 #[derive(Debug, Default)]
 pub(crate) struct PendingWrites {
@@ -42,6 +45,12 @@ impl PendingWrites {
         items.extend(self.items.drain(..count));
         self.bytes -= bytes;
         bytes
+    }
+
+    /// Returns true if the pending items are only a few small batches.
+    pub(crate) fn is_short_turn(&self) -> bool {
+        let is_batch = |item: &WriteItem| matches!(item, WriteItem::Batch(_));
+        self.bytes <= SHORT_TURN_BYTES && self.items.iter().all(is_batch)
     }
 
     /// Returns true if no write is pending or in progress.

@@ -8,6 +8,7 @@
 //! the idle writer therefore *lingers*: commits do not wake it for up to [`LINGER`]. Any other
 //! append wakes it at once.
 
+mod borrowed_turns;
 mod writer_pool;
 
 use std::collections::VecDeque;
@@ -20,6 +21,7 @@ use strandline_types::{CONSUMER_OFFSETS_TOPIC, TopicPartition};
 
 use crate::dir_log::DirLog;
 use crate::reserve::SPACE_RETRY;
+use borrowed_turns::BorrowedTurns;
 use writer_pool::{LONG_TURN, Wake, WriterPool};
 
 /// Maximum consecutive turns for new logs while other logs are waiting.
@@ -61,6 +63,7 @@ struct Queued<T> {
     is_lingering: bool,
     is_stopped: bool,
     pool: WriterPool,
+    borrowed: BorrowedTurns,
 }
 
 impl<T> Default for Queued<T> {
@@ -75,6 +78,7 @@ impl<T> Default for Queued<T> {
             is_lingering: false,
             is_stopped: false,
             pool: WriterPool::default(),
+            borrowed: BorrowedTurns::default(),
         }
     }
 }
@@ -129,10 +133,50 @@ impl WriteQueue {
     pub(crate) fn push(&self, log: Arc<dyn DirLog>) {
         let is_commit = stores_commits(log.partition());
         let mut inner = self.inner.lock();
-        if inner.push(log, is_commit) {
+        if !inner.is_stopped && inner.push(log, is_commit) {
             let wake = self.call(&mut inner);
             drop(inner);
             self.wake(wake);
+        }
+    }
+
+    /// Gives the calling thread the turn of a log that was not waiting. If the disk has been slow, it adds the
+    /// log to the queue instead.
+    pub(crate) fn borrow_turn(&self, log: Arc<dyn DirLog>) -> Option<Turn> {
+        let began = self.clock.instant();
+        let mut inner = self.inner.lock();
+        if !inner.is_stopped && inner.borrowed.try_begin(began) {
+            return Some(Turn { log, began });
+        }
+        drop(inner);
+        self.push(log);
+        None
+    }
+
+    /// Ends a borrowed turn, and calls a writer for the work that it has left.
+    pub(crate) fn return_turn(&self, turn: Turn) {
+        let now = self.clock.instant();
+        let took = now.saturating_duration_since(turn.began);
+        turn.log.set_slow(took >= SLOW_TURN);
+        let mut inner = self.inner.lock();
+        inner.borrowed.end(took, now);
+        let wake = if inner.is_stopped {
+            Wake::Standby
+        } else if inner.retry_at.is_some() {
+            // An idle writer does not know of the retry yet.
+            inner.pool.call(|| now)
+        } else {
+            self.call(&mut inner)
+        };
+        drop(inner);
+        self.wake(wake);
+    }
+
+    /// Blocks until the last borrowed turn has ended. Only the standby may call this, after [`WriteQueue::stop`].
+    pub(crate) fn wait_for_borrowed_turns(&self) {
+        let mut inner = self.inner.lock();
+        while inner.borrowed.running > 0 {
+            self.standby.wait(&mut inner);
         }
     }
 
@@ -166,7 +210,7 @@ impl WriteQueue {
         }
     }
 
-    /// Requeues a log at the end of its turn. Only its writer may call this, because it wakes no thread.
+    /// Requeues a log at the end of its turn. Only the holder of the turn may call this, because it wakes no thread.
     pub(crate) fn requeue(&self, log: Arc<dyn DirLog>) {
         self.inner.lock().requeued.push_back(log);
     }

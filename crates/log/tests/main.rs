@@ -16,6 +16,7 @@ mod reads;
 mod recovery;
 mod retention;
 mod rules;
+mod short_turns;
 mod slow_files;
 mod support;
 mod times;

@@ -12,6 +12,7 @@
 mod connection;
 mod error;
 mod login;
+mod movable_socket;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -23,7 +24,7 @@ use bytes::Bytes;
 use strandline_env::Clock;
 use strandline_security::{ClientTls, NodeLogin, TlsContext, explain_refusal};
 use strandline_wire::{Request, decode_response, encode_node_check, encode_request, is_other_node};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
@@ -31,6 +32,7 @@ use crate::{sasl, socket_options, tls};
 use connection::Connection;
 pub use error::CallError;
 pub use login::{ClientLogin, Proof, TokenLogin};
+use movable_socket::MovableSocket;
 
 /// Timeout of one connection attempt, including the TLS handshake and the login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -156,6 +158,13 @@ impl BrokerClient {
         Ok(())
     }
 
+    /// Moves the connection to the caller's runtime, so that a response wakes no second thread.
+    pub async fn move_here(&self) {
+        if let Some((connection, _)) = &*self.connection.lock().await {
+            connection.move_here();
+        }
+    }
+
     /// Sends a request and waits for the response frame. Sets `used` to the connection that
     /// accepted the request.
     async fn exchange(
@@ -221,8 +230,8 @@ impl BrokerClient {
         let connection = match &self.tls {
             None => {
                 let until = self.log_in(&mut socket).await?;
-                let (from, to) = socket.into_split();
-                (Connection::start(from, to, peer), until)
+                let (from, to) = tokio::io::split(MovableSocket::new(socket));
+                (Connection::start(BufReader::new(from), to, peer), until)
             }
             Some(Tls::Command(tls)) => {
                 let mut stream = Box::pin(tls::connect_as_client(tls, &self.host, socket)).await?;
@@ -231,7 +240,9 @@ impl BrokerClient {
                 (Connection::start(from, to, peer), until)
             }
             Some(Tls::Node(context)) => {
-                let mut stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
+                let socket = MovableSocket::new(socket);
+                let mut stream =
+                    Box::pin(tls::connect_over(context, &self.host, peer, socket)).await?;
                 let until = self.log_in(&mut stream).await?;
                 let (from, to) = tokio::io::split(stream);
                 (Connection::start(from, to, peer), until)

@@ -32,6 +32,7 @@ pub(crate) async fn closed_by_client(socket: &TcpStream) {
 #[derive(Debug)]
 pub(crate) struct InFlight {
     requests: AtomicUsize,
+    largest_response: AtomicUsize,
     room: Arc<Semaphore>,
 }
 
@@ -39,6 +40,7 @@ impl Default for InFlight {
     fn default() -> Self {
         Self {
             requests: AtomicUsize::new(0),
+            largest_response: AtomicUsize::new(0),
             room: Arc::new(Semaphore::new(MAX_BYTES)),
         }
     }
@@ -52,6 +54,16 @@ impl InFlight {
         let permit = Arc::clone(&self.room).acquire_many_owned(weight).await;
         self.requests.fetch_add(1, Ordering::Relaxed);
         permit.ok()
+    }
+
+    /// Records the size of responses that are about to be sent.
+    pub(crate) fn note_response(&self, bytes: usize) {
+        self.largest_response.fetch_max(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the size of the largest response since the last call.
+    pub(crate) fn take_largest_response(&self) -> usize {
+        self.largest_response.swap(0, Ordering::Relaxed)
     }
 
     /// Records that the responses to this many requests were sent.

@@ -23,6 +23,8 @@ use tokio::sync::mpsc;
 use crate::client_timeouts::{ClientTimeouts, IdleTimer, InFlight};
 use crate::login::LoggedIn;
 use crate::network::Network;
+use crate::placement::Place;
+use crate::readiness::watch_here;
 use crate::service::{ClientConnection, Service};
 use crate::transport::Transport;
 use close_reason::{CloseReason, log_end};
@@ -56,13 +58,13 @@ pub(crate) async fn serve<S: Service>(
             end => return log_end(end, peer, network),
         }
         // The box keeps this state out of every connection's task.
-        let away = Box::pin(connection.serve_on_member_threads(network, service));
+        let away = Box::pin(connection.serve_away(network, service));
         connection = match away.await {
             Some((connection, CloseReason::Moves)) => connection,
             Some((_, end)) => return log_end(end, peer, network),
             None => return,
         };
-        connection.transport.watch_here();
+        watch_here(&mut connection.transport.socket);
     }
 }
 
@@ -97,21 +99,30 @@ impl<S: Service> Connection<S> {
         run_both(read, write, reset, idle, &network.clock).await
     }
 
-    /// Returns `None` after a panic, which closes the connection.
-    async fn serve_on_member_threads(
+    /// Serves requests on the member threads or on the event loop. Returns `None` after a panic, which
+    /// closes the connection.
+    async fn serve_away(
         mut self: Box<Self>,
         network: &Arc<Network>,
         service: &Arc<S>,
     ) -> Option<(Box<Self>, CloseReason)> {
-        let threads = &network.member_threads;
-        let network = Arc::clone(network);
+        let place = self.input.placement.place();
+        let own_network = Arc::clone(network);
         let service = Arc::clone(service);
         let served = async move {
-            self.transport.watch_here();
-            let end = self.serve_here(&network, &service).await;
+            watch_here(&mut self.transport.socket);
+            let end = self.serve_here(&own_network, &service).await;
             (self, end)
         };
-        threads.run("serve a group member", served).await
+        match place == Place::EventLoop {
+            true => network.event_loop.run("serve small requests", served).await,
+            false => {
+                network
+                    .member_threads
+                    .run("serve a group member", served)
+                    .await
+            }
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use rustls::ServerConnection;
 use strandline_env::Pool;
 use tokio::net::TcpStream;
 
+use crate::readiness::read_once;
 use crate::response::FileRange;
 
 /// Maximum number of bytes that are read, decrypted or encrypted in one step.
@@ -68,7 +69,8 @@ impl Encrypted {
         // Leave room for the partial record of the previous read, or the buffer would grow.
         let room = (buffer.capacity() - before).saturating_sub(RECORD_BYTES);
         PIECE.with_borrow_mut(|piece| {
-            let received = socket.try_read(&mut piece[..room.clamp(4096, PIECE_BYTES)])?;
+            let room = room.clamp(RECORD_BYTES, PIECE_BYTES);
+            let received = read_once(socket, room, || socket.try_read(&mut piece[..room]))?;
             let decrypted = decrypt(session, &piece[..received], buffer);
             // Send any alert now. If the socket is full, the alert precedes the next response.
             let _ = send_records(session, socket);

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_env::{Background, Buffer, BufferPool, Clock, Pool};
+use strandline_env::{Background, Buffer, BufferPool, Clock, EventLoop, Pool};
 use strandline_security::{AuditLog, SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
@@ -47,6 +47,8 @@ pub struct Network {
     pub(crate) io: Pool,
     /// Serves the connections that carry only heartbeats and offset commits.
     pub(crate) member_threads: Background,
+    /// Serves the connections that carry only small produce and fetch requests.
+    pub event_loop: EventLoop,
     pub(crate) connections: Arc<ConnectionCount>,
     pub(crate) rates: ConnectionRates,
     pub(crate) metrics: NetworkMetrics,
@@ -86,6 +88,7 @@ impl Network {
             audit: security.audit,
             io,
             member_threads: Background::batch_threads("members"),
+            event_loop: EventLoop::default(),
             metrics,
             clock,
             produces: ProduceCount::default(),

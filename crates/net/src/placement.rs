@@ -1,50 +1,116 @@
 //! Decides which threads serve a connection.
 //!
-//! Most consumers keep a separate connection for heartbeats and offset commits. Waking a thread for
-//! such a request costs more than the request, and it interrupts the threads that move records. So
-//! these connections move to the *member threads*, which let a running thread finish its turn.
+//! Waking a thread costs more than a small request. So a connection that carries only small produce and
+//! fetch requests moves to the [`EventLoop`], while that has room.
+//!
+//! Most consumers keep a separate connection for heartbeats and offset commits. These requests are not
+//! urgent, and would interrupt the threads that move records. So these connections move to the *member
+//! threads*, which let a running thread finish its turn.
+//!
 //! Before any other request starts, its connection returns to the workers.
 
+use strandline_env::EventLoop;
 use strandline_wire::Api;
 
-/// A connection moves after this many heartbeats and commits in a row. The limit keeps a client that
+/// A connection moves after this many similar requests in a row. The limit keeps a client that
 /// sends all its requests over one connection from moving back and forth.
 const MIN_IN_A_ROW: u8 = 16;
+/// A larger response would delay the other connections of the event loop by more than about 0.1 ms.
+const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 
-/// Where a connection is served, and what it has sent lately.
-#[derive(Debug, Default)]
-pub(crate) struct Placement {
-    is_on_member_threads: bool,
-    in_a_row: u8,
+/// The threads that can serve a connection.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Place {
+    /// The async workers.
+    #[default]
+    Workers,
+    /// The threads for heartbeats and offset commits.
+    MemberThreads,
+    /// The thread for small produce and fetch requests.
+    EventLoop,
 }
 
-impl Placement {
-    /// Records the next request. Returns `true` if the connection must move before it starts.
-    ///
-    /// A move waits for earlier responses. A connection therefore leaves the workers only if it
-    /// `is_idle`, because a fetch may wait for a long time.
-    pub(crate) fn moves_for(&mut self, api: Option<Api>, is_idle: bool) -> bool {
-        self.in_a_row = match api {
+impl Place {
+    /// Returns the best place for a small request.
+    pub(crate) fn for_request(api: Option<Api>) -> Self {
+        match api {
+            Some(Api::Produce | Api::Fetch) => Self::EventLoop,
             Some(
                 Api::OffsetCommit
                 | Api::Heartbeat
                 | Api::ConsumerGroupHeartbeat
                 | Api::ShareGroupHeartbeat,
-            ) => self.in_a_row.saturating_add(1),
-            _ => 0,
-        };
-        let moves = match self.is_on_member_threads {
-            true => self.in_a_row == 0,
-            false => self.in_a_row > MIN_IN_A_ROW && is_idle,
-        };
-        self.is_on_member_threads ^= moves;
-        moves
+            ) => Self::MemberThreads,
+            _ => Self::Workers,
+        }
     }
 
-    /// Like [`Placement::moves_for`], for a large request that is still arriving. The workers serve
-    /// all of these.
-    pub(crate) fn moves_for_large_request(&mut self) -> bool {
-        self.moves_for(None, false)
+    /// Returns the best place for a connection whose last response had this size.
+    pub fn after_response(self, bytes: usize) -> Self {
+        match self {
+            Self::EventLoop if bytes > SMALL_RESPONSE_BYTES => Self::Workers,
+            place => place,
+        }
+    }
+}
+
+/// How much work the event loop can take.
+pub trait LoopCapacity {
+    /// Returns `true` if one more connection may come, and counts it.
+    fn admits(&self) -> bool;
+
+    /// Returns `true` if the connections should leave.
+    fn is_overloaded(&self) -> bool;
+}
+
+impl LoopCapacity for EventLoop {
+    fn admits(&self) -> bool {
+        EventLoop::admits(self)
+    }
+
+    fn is_overloaded(&self) -> bool {
+        EventLoop::is_overloaded(self)
+    }
+}
+
+/// Where a connection is served, and what it has sent lately.
+#[derive(Debug, Default)]
+pub struct Placement {
+    place: Place,
+    /// The best place for the last requests, and their number.
+    best: Place,
+    in_a_row: u8,
+}
+
+impl Placement {
+    /// Returns where the connection is served, or must move to.
+    pub fn place(&self) -> Place {
+        self.place
+    }
+
+    /// Records the best place for the next request. Returns `true` if the connection must move before it starts.
+    ///
+    /// A move waits for earlier responses. A connection therefore leaves the workers only if it
+    /// `is_idle`, because a fetch may wait for a long time.
+    pub fn moves_for(
+        &mut self,
+        best: Place,
+        is_idle: bool,
+        event_loop: &impl LoopCapacity,
+    ) -> bool {
+        if std::mem::replace(&mut self.best, best) != best {
+            self.in_a_row = 0;
+        }
+        self.in_a_row = self.in_a_row.saturating_add(1);
+        let may_leave = self.in_a_row > MIN_IN_A_ROW && is_idle;
+        let next = match (self.place, best) {
+            (Place::Workers, Place::MemberThreads) if may_leave => best,
+            (Place::Workers, Place::EventLoop) if may_leave && event_loop.admits() => best,
+            (Place::MemberThreads, Place::MemberThreads) => best,
+            (Place::EventLoop, Place::EventLoop) if !event_loop.is_overloaded() => best,
+            _ => Place::Workers,
+        };
+        std::mem::replace(&mut self.place, next) != next
     }
 }
 
@@ -52,17 +118,90 @@ impl Placement {
 mod tests {
     use super::*;
 
-    #[test]
-    fn only_a_long_run_of_heartbeats_and_commits_leaves_the_workers() {
-        let mut placement = Placement::default();
-        for _ in 0..2 {
-            assert!(!placement.moves_for(Some(Api::Fetch), true));
-            assert!((0..MIN_IN_A_ROW).all(|_| !placement.moves_for(Some(Api::Heartbeat), true)));
+    #[derive(Clone, Copy, PartialEq)]
+    enum Load {
+        Light,
+        Busy,
+        Overloaded,
+    }
+
+    impl LoopCapacity for Load {
+        fn admits(&self) -> bool {
+            *self == Self::Light
         }
-        assert!(!placement.moves_for(Some(Api::OffsetCommit), false));
-        assert!(placement.moves_for(Some(Api::OffsetCommit), true));
-        assert!((0..300).all(|_| !placement.moves_for(Some(Api::OffsetCommit), true)));
-        assert!(placement.moves_for(Some(Api::Produce), false));
-        assert!(!placement.moves_for(Some(Api::Produce), true));
+
+        fn is_overloaded(&self) -> bool {
+            *self == Self::Overloaded
+        }
+    }
+
+    /// Sends requests over an idle connection, and returns its place after them.
+    fn send(placement: &mut Placement, api: Api, count: u8, load: Load) -> Place {
+        for _ in 0..count {
+            placement.moves_for(Place::for_request(Some(api)), true, &load);
+        }
+        placement.place()
+    }
+
+    #[test]
+    fn only_a_long_run_of_similar_requests_leaves_the_workers() {
+        let placement = &mut Placement::default();
+        for api in [Api::Heartbeat, Api::Fetch, Api::OffsetCommit] {
+            assert_eq!(
+                send(placement, api, MIN_IN_A_ROW, Load::Light),
+                Place::Workers
+            );
+        }
+        assert!(!placement.moves_for(Place::MemberThreads, false, &Load::Light));
+        assert!(placement.moves_for(Place::MemberThreads, true, &Load::Light));
+        assert_eq!(
+            send(placement, Api::Heartbeat, 255, Load::Overloaded),
+            Place::MemberThreads
+        );
+        assert_eq!(
+            send(placement, Api::Produce, 1, Load::Light),
+            Place::Workers
+        );
+        assert_eq!(
+            send(placement, Api::Fetch, MIN_IN_A_ROW, Load::Light),
+            Place::EventLoop
+        );
+        assert_eq!(
+            send(placement, Api::Metadata, 1, Load::Light),
+            Place::Workers
+        );
+    }
+
+    #[test]
+    fn the_event_loop_serves_connections_only_while_it_has_room() {
+        let placement = &mut Placement::default();
+        assert_eq!(
+            send(placement, Api::Produce, 100, Load::Busy),
+            Place::Workers
+        );
+        assert_eq!(
+            send(placement, Api::Produce, 1, Load::Light),
+            Place::EventLoop
+        );
+        assert_eq!(
+            send(placement, Api::Produce, 100, Load::Busy),
+            Place::EventLoop
+        );
+        assert_eq!(
+            send(placement, Api::Produce, 1, Load::Overloaded),
+            Place::Workers
+        );
+    }
+
+    #[test]
+    fn a_large_response_ends_the_stay_on_the_event_loop() {
+        let placement = &mut Placement::default();
+        send(placement, Api::Fetch, 100, Load::Light);
+        assert!(!placement.moves_for(Place::EventLoop.after_response(1 << 10), true, &Load::Light));
+        assert!(placement.moves_for(Place::EventLoop.after_response(1 << 20), true, &Load::Light));
+        assert_eq!(
+            send(placement, Api::Fetch, MIN_IN_A_ROW, Load::Light),
+            Place::Workers
+        );
     }
 }

@@ -4,6 +4,7 @@
 //! their reader and writer need the socket itself.
 
 use std::io;
+use std::net::SocketAddr;
 
 use rustls::pki_types::ServerName;
 use strandline_security::{AuditLog, ClientTls, HandshakeError, TlsContext};
@@ -28,6 +29,16 @@ pub async fn connect(
     socket: TcpStream,
 ) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
     let peer = socket.peer_addr()?;
+    connect_over(context, host, peer, socket).await
+}
+
+/// Like [`connect`], over any stream to `peer`.
+pub(crate) async fn connect_over<S: AsyncRead + AsyncWrite + Send + Unpin>(
+    context: &TlsContext,
+    host: &str,
+    peer: SocketAddr,
+    socket: S,
+) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<S>> {
     let name = ServerName::try_from(host.to_owned()).map_err(rejected)?;
     let connector = TlsConnector::from(context.client_config().map_err(rejected)?);
     let socket = BufReader::with_capacity(READ_BYTES, socket);

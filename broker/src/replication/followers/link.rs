@@ -15,8 +15,8 @@ use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
 use crate::replication::followed::{Lane, Path};
 
-/// The Fetch version that followers use. It has topic ids and a separate field for the replica
-/// state.
+/// The Fetch version that followers use. It has topic ids, a separate field for the replica
+/// state, and a field that asks for the high watermark.
 const FETCH_VERSION: i16 = 18;
 
 pub(super) struct Link {
@@ -81,6 +81,11 @@ impl Link {
         response
             .map(Some)
             .map_err(|error| CallError::MaybeDone(error.to_string()))
+    }
+
+    /// Moves the connection to the caller's runtime.
+    pub(super) async fn move_here(&self) {
+        self.peers.move_here(self.leader).await;
     }
 
     /// Closes the connection, after its fetch was dropped.

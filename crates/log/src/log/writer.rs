@@ -54,7 +54,7 @@ const PREALLOCATE_FREE_DIVISOR: u64 = 16;
 /// writing. An error does not affect the batches below `written_end_offset()`.
 pub type OnWritten = Box<dyn Fn(Result<Offset, LogError>) + Send + Sync>;
 
-/// Moves the appended batches of a log to its files, on a writer thread of the log's directory.
+/// Moves the appended batches of a log to its files, on a writer thread of the log's directory or on the event loop.
 pub struct LogWriter {
     local: Arc<LocalLog>,
     flusher: Arc<LogFlusher>,
@@ -92,6 +92,14 @@ impl LogWriter {
         if let Some(on_written) = on_written {
             on_written(result);
         }
+    }
+
+    /// Returns `true` if the next turn writes only a few small batches, and does not flush them.
+    pub(crate) fn has_short_turn(&self) -> bool {
+        let state = self.local.lock_state();
+        let offsets = &self.local.offsets;
+        let unflushed = offsets.log_end() - offsets.recovery_point();
+        state.queue.is_short_turn() && unflushed < state.config.flush_messages
     }
 
     pub(crate) fn is_slow(&self) -> bool {

@@ -6,12 +6,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_security::explain_refusal;
 use strandline_wire::{FrameLimit, correlation_id, frame_length};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::{mpsc, oneshot};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::client::error::CallError;
 
@@ -37,6 +39,8 @@ struct Outgoing {
 pub(super) struct Connection {
     queue: mpsc::Sender<Outgoing>,
     closing: Shutdown,
+    /// The runtime that should run the connection.
+    runtime: watch::Sender<Handle>,
 }
 
 /// The calls whose requests were written, oldest first. Responses arrive in the same order (W-5).
@@ -50,14 +54,19 @@ impl Connection {
     {
         let (queue, outgoing) = mpsc::channel(QUEUE);
         let closing = Shutdown::new();
+        let (runtime, moves) = watch::channel(Handle::current());
         let connection = Arc::new(Self {
             queue,
             closing: closing.clone(),
+            runtime,
         });
         let serving = async move { serve(from, to, peer, outgoing, &closing).await };
-        // Detach the task. It exits when the connection ends.
-        drop(strandline_env::spawn("call a broker", serving));
+        spawn_movable(Box::pin(serving), moves);
         connection
+    }
+
+    pub(super) fn move_here(&self) {
+        self.runtime.send_replace(Handle::current());
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -80,6 +89,20 @@ impl Connection {
         self.queue.send(outgoing).await.ok()?;
         Some(PendingResponse(receiver))
     }
+}
+
+/// Runs `serving` until it ends, on the caller's runtime and then on each that `moves` names.
+fn spawn_movable(mut serving: BoxFuture<'static, ()>, mut moves: watch::Receiver<Handle>) {
+    drop(strandline_env::spawn("call a broker", async move {
+        tokio::select! {
+            biased;
+            Ok(()) = moves.changed() => {}
+            () = &mut serving => return,
+        }
+        let runtime = moves.borrow_and_update().clone();
+        let _entered = runtime.enter();
+        spawn_movable(serving, moves);
+    }));
 }
 
 /// A pending response.

@@ -11,10 +11,11 @@ use tokio::sync::mpsc;
 use super::close_reason::CloseReason;
 use super::responses::{QueuedResponse, Weight};
 use crate::client_timeouts::{ClientTimeouts, IdleTimer, InFlight, YieldCounter};
+use crate::encrypted::RECORD_BYTES;
 use crate::login::LoggedIn;
 use crate::muting;
 use crate::network::Network;
-use crate::placement::Placement;
+use crate::placement::{Place, Placement};
 use crate::request_memory::{FREE_BYTES, LongPoll, Progress, Share};
 use crate::response::Outcome;
 use crate::sasl_requests::{Login, Reply};
@@ -33,8 +34,8 @@ const MIN_PRODUCE_BYTES: usize = FREE_BYTES / MAX_OTHERS;
 const DECODE_GROWTH_FACTOR: usize = 16;
 /// Buffer size for the first read of an idle connection, in bytes.
 const READ_BYTES: usize = 64 << 10;
-/// Replaces [`READ_BYTES`] after a read of at most half this size. Such a buffer is cheaper to get.
-const SMALL_READ_BYTES: usize = 512;
+/// These replace [`READ_BYTES`] after a read of at most half their size. Such buffers are cheaper to get.
+const SMALL_READ_BYTES: [usize; 2] = [512, 8 << 10];
 
 /// What the reader knows about a connection's requests.
 pub(super) struct Input<S: Service> {
@@ -42,7 +43,7 @@ pub(super) struct Input<S: Service> {
     /// `None` on a listener without SASL.
     login: Option<Box<Login>>,
     session: S::Session,
-    placement: Placement,
+    pub(super) placement: Placement,
 }
 
 impl<S: Service> Input<S> {
@@ -92,8 +93,7 @@ impl<S: Service> RequestReader<'_, S> {
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
                     let api = api_key(&buffer).and_then(served).map(|row| row.api);
-                    let is_idle = self.in_flight.count() == 0;
-                    if self.input.placement.moves_for(api, is_idle) {
+                    if self.moves_for(api, length) {
                         return self.leave_with(buffer);
                     }
                     largest = largest.max(length);
@@ -111,7 +111,7 @@ impl<S: Service> RequestReader<'_, S> {
                 Ok(Some(length)) => {
                     if length > FREE_BYTES && share.is_none() {
                         // Move first, because a move may wait for a client that does not read.
-                        if self.input.placement.moves_for_large_request() {
+                        if self.moves_for(None, length) {
                             return self.leave_with(buffer);
                         }
                         // The box keeps this state out of every connection's task.
@@ -165,6 +165,18 @@ impl<S: Service> RequestReader<'_, S> {
         Ok(())
     }
 
+    /// Returns `true` if the connection must move to other threads before it reads a request of this length.
+    fn moves_for(&mut self, api: Option<Api>, length: usize) -> bool {
+        let best = match length > FREE_BYTES {
+            true => Place::Workers,
+            false => Place::for_request(api).after_response(self.in_flight.take_largest_response()),
+        };
+        let is_idle = self.in_flight.count() == 0;
+        self.input
+            .placement
+            .moves_for(best, is_idle, &self.network.event_loop)
+    }
+
     /// Keeps the bytes that have arrived for the reader on the other threads.
     fn leave_with(self, buffer: BytesMut) -> CloseReason {
         self.input.buffer = buffer;
@@ -173,13 +185,26 @@ impl<S: Service> RequestReader<'_, S> {
 
     /// Makes room in `buffer` and appends input to it without waiting.
     fn try_read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
-        if buffer.is_empty() && self.last_read_bytes <= SMALL_READ_BYTES / 2 {
-            buffer.reserve(SMALL_READ_BYTES + self.transport.extra_room());
+        if buffer.is_empty() {
+            buffer.reserve(self.first_read_bytes());
         } else if buffer.capacity() - buffer.len() < 4096 {
             buffer.reserve(READ_BYTES);
         }
         self.last_read_bytes = self.transport.try_read(buffer)?;
         Ok(self.last_read_bytes)
+    }
+
+    /// Returns the room for the first read of a request, which is probably as large as the last read.
+    fn first_read_bytes(&self) -> usize {
+        // A small read over TLS allocates exactly what it decrypts.
+        if self.transport.tls.is_some() && self.last_read_bytes < RECORD_BYTES {
+            return 0;
+        }
+        let is_enough = |bytes: &usize| self.last_read_bytes <= bytes / 2;
+        SMALL_READ_BYTES
+            .into_iter()
+            .find(is_enough)
+            .unwrap_or(READ_BYTES)
     }
 
     /// Waits for the client's next bytes.

@@ -80,6 +80,7 @@ pub(super) async fn write_responses(
             }
         }
         drop(weight);
+        in_flight.note_response(queue.len());
         // The idle timeout fires only if the client reads nothing, not if it reads slowly.
         queue.flush(transport, timeouts, &network.io).await?;
         in_flight.complete(completed);
