@@ -29,6 +29,21 @@ pub(crate) fn batch(compression: Compression, records: u32, size: usize) -> Outc
     Ok(builder.build()?.to_bytes())
 }
 
+/// Builds a batch of the ordinary day: five JSON records of about 1 kB, in lz4.
+pub(crate) fn ordinary_batch() -> Outcome<Bytes> {
+    let mut builder = BatchBuilder::new(Compression::Lz4, TimestampType::CreateTime, 0);
+    for record in 0..5_u64 {
+        let item = |line: u64| {
+            let sku = (record * 16 + line).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+            format!(r#"{{"sku":"{sku:x}","quantity":{line},"status":"shipped"}}"#)
+        };
+        let items: Vec<_> = (0..16).map(item).collect();
+        let value = format!(r#"{{"order":{record},"items":[{}]}}"#, items.join(","));
+        builder.append(NOW_MS, None, Some(value.as_bytes()), &[])?;
+    }
+    Ok(builder.build()?.to_bytes())
+}
+
 pub(crate) fn header() -> Outcome<()> {
     let batch = batch(Compression::None, 16, 1024)?;
     calls(
@@ -38,8 +53,7 @@ pub(crate) fn header() -> Outcome<()> {
     )
 }
 
-fn validate(compression: Compression, records: u32, size: usize) -> Outcome<()> {
-    let batch = batch(compression, records, size)?;
+fn validate(batch: &Bytes) -> Outcome<()> {
     let options = ValidateOptions::default();
     calls(
         |_| Ok(batch.clone()),
@@ -49,17 +63,21 @@ fn validate(compression: Compression, records: u32, size: usize) -> Outcome<()> 
 }
 
 pub(crate) fn validate_one() -> Outcome<()> {
-    validate(Compression::None, 1, 1024)
+    validate(&batch(Compression::None, 1, 1024)?)
 }
 
 pub(crate) fn validate_plain() -> Outcome<()> {
-    validate(Compression::None, 64, 1024)
+    validate(&batch(Compression::None, 64, 1024)?)
 }
 
 pub(crate) fn validate_small() -> Outcome<()> {
-    validate(Compression::None, 640, 100)
+    validate(&batch(Compression::None, 640, 100)?)
 }
 
 pub(crate) fn validate_lz4() -> Outcome<()> {
-    validate(Compression::Lz4, 64, 1024)
+    validate(&batch(Compression::Lz4, 64, 1024)?)
+}
+
+pub(crate) fn validate_ordinary() -> Outcome<()> {
+    validate(&ordinary_batch()?)
 }

@@ -32,6 +32,19 @@ pub(crate) fn from_memory() -> Outcome<()> {
     )
 }
 
+/// Reads the newest batch, as a consumer at the tail does.
+pub(crate) fn from_tail() -> Outcome<()> {
+    let fixture = Fixture::new(64 << 20, LogConfig::default())?;
+    fixture.fill(BATCHES)?;
+    let upper = fixture.log.high_watermark();
+    let reader = fixture.log.reader();
+    calls(
+        |_| Ok(upper - RECORDS_PER_BATCH),
+        |offset| reader.read_from_memory(offset, MAX_BYTES, upper, true),
+        |read| matches!(read, Some(Ok(read)) if read.parts.len() == 1),
+    )
+}
+
 /// Reads from a 2 MiB segment that is only on disk and has one index entry per batch.
 pub(crate) fn from_file() -> Outcome<()> {
     let fixture = Fixture::new(0, LogConfig::default())?;

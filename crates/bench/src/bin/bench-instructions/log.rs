@@ -4,13 +4,14 @@
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
 
+use bytes::Bytes;
 use strandline_log::{Log, LogConfig, LogDir, LogDirOptions, TailBudget};
 use strandline_records::{Batch, Compression};
 use strandline_types::{BrokerId, Offset, TopicId, TopicName, TopicPartition};
 use tempfile::TempDir;
 
 use crate::Outcome;
-use crate::batches::{NOW_MS, batch};
+use crate::batches::{NOW_MS, batch, ordinary_batch};
 use crate::counted::calls;
 
 /// A log in a temporary directory, with a channel that reports its written end offset.
@@ -63,8 +64,15 @@ impl Fixture {
 }
 
 pub(crate) fn append() -> Outcome<()> {
+    append_each(&batch(Compression::None, 16, 1024)?)
+}
+
+pub(crate) fn append_ordinary() -> Outcome<()> {
+    append_each(&ordinary_batch()?)
+}
+
+fn append_each(bytes: &Bytes) -> Outcome<()> {
     let fixture = Fixture::new(64 << 20, LogConfig::default())?;
-    let bytes = batch(Compression::None, 16, 1024)?;
     calls(
         |_| {
             // Wait for earlier writes, so that every append has to wake the writer thread.

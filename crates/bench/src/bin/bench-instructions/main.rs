@@ -15,6 +15,7 @@ mod counted;
 mod fetching;
 mod log;
 mod requests;
+mod sessions;
 
 use std::io::{self, Write};
 
@@ -25,7 +26,7 @@ type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 /// A function that prepares an input and runs the counted code.
 type Case = fn() -> Outcome<()>;
 
-const CASES: [(&str, Case); 15] = [
+const CASES: [(&str, Case); 24] = [
     ("request-header", requests::header),
     ("produce-decode", requests::produce),
     ("produce-authorize-10000-acls", acls::produce),
@@ -41,6 +42,25 @@ const CASES: [(&str, Case); 15] = [
     ("index-lookup-in-file", fetching::from_file),
     ("offsets-view", fetching::offsets),
     ("fetch-response-6-partitions", requests::fetch_response),
+    // The steps of one batch on the ordinary day.
+    ("ordinary-produce-decode", requests::ordinary_produce),
+    ("ordinary-validate", batches::validate_ordinary),
+    ("ordinary-append", log::append_ordinary),
+    (
+        "ordinary-produce-response",
+        requests::ordinary_produce_response,
+    ),
+    ("ordinary-fetch-decode", requests::ordinary_fetch),
+    (
+        "ordinary-session-100-partitions",
+        sessions::of_100_partitions,
+    ),
+    (
+        "ordinary-session-10000-partitions",
+        sessions::of_10000_partitions,
+    ),
+    ("ordinary-fetch-from-tail", fetching::from_tail),
+    ("ordinary-fetch-response", requests::ordinary_fetch_response),
 ];
 
 /// Runs a hot function on a fixed input, so that callgrind can count its instructions.

@@ -3,17 +3,18 @@
 use bytes::{Bytes, BytesMut};
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use strandline_wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use strandline_wire::messages::{
-    FetchRequest, ProduceRequest, RequestHeader as WireHeader, TopicName,
+    FetchRequest, ProduceRequest, ProduceResponse, RequestHeader as WireHeader, TopicName,
 };
 use strandline_wire::{
     Encodable, FetchPartitionHead, FetchResponseHead, FetchTopicHead, FrameLimit, RequestHeader,
-    StrBytes, WireError, decode_fetch, decode_produce, encode_fetch_response, frame_length,
-    parse_header, served,
+    StrBytes, WireError, decode_fetch, decode_produce, encode_fetch_response, encode_response,
+    frame_length, parse_header, served,
 };
 
 use crate::Outcome;
-use crate::batches::batch;
+use crate::batches::{batch, ordinary_batch};
 use crate::counted::calls;
 
 /// An API in one version.
@@ -30,6 +31,15 @@ const PRODUCE: Api = Api {
 const FETCH: Api = Api {
     key: 1,
     version: 12,
+};
+/// The versions of the current Java client, which name topics by id.
+const JAVA_PRODUCE: Api = Api {
+    key: 0,
+    version: 13,
+};
+const JAVA_FETCH: Api = Api {
+    key: 1,
+    version: 18,
 };
 const LIMIT: FrameLimit = FrameLimit(100 << 20);
 
@@ -123,7 +133,48 @@ pub(crate) fn fetch_many() -> Outcome<()> {
     })
 }
 
+pub(crate) fn ordinary_produce() -> Outcome<()> {
+    let partition = PartitionProduceData::default().with_records(Some(ordinary_batch()?));
+    let data = TopicProduceData::default().with_partition_data(vec![partition]);
+    let request = ProduceRequest::default().with_topic_data(vec![data]);
+    decode(JAVA_PRODUCE, &request, decode_produce, |decoded| {
+        decoded.topic_data.len() == 1
+    })
+}
+
+pub(crate) fn ordinary_produce_response() -> Outcome<()> {
+    let partition = PartitionProduceResponse::default().with_base_offset(1_000_000);
+    let topic = TopicProduceResponse::default().with_partition_responses(vec![partition]);
+    let response = ProduceResponse::default().with_responses(vec![topic]);
+    let header = head(JAVA_PRODUCE.key, JAVA_PRODUCE.version)?;
+    calls(
+        |_| Ok(()),
+        |()| encode_response(&header, &response),
+        Result::is_ok,
+    )
+}
+
+/// An incremental fetch lists only the partition that it has just read.
+pub(crate) fn ordinary_fetch() -> Outcome<()> {
+    let topic = FetchTopic::default().with_partitions(vec![FetchPartition::default()]);
+    let request = FetchRequest::default()
+        .with_session_id(1)
+        .with_session_epoch(1)
+        .with_topics(vec![topic]);
+    decode(JAVA_FETCH, &request, decode_fetch, |decoded| {
+        decoded.topics.len() == 1
+    })
+}
+
+pub(crate) fn ordinary_fetch_response() -> Outcome<()> {
+    encode_fetch(JAVA_FETCH, 1)
+}
+
 pub(crate) fn fetch_response() -> Outcome<()> {
+    encode_fetch(FETCH, 6)
+}
+
+fn encode_fetch(api: Api, partitions: i32) -> Outcome<()> {
     let partition = |partition| FetchPartitionHead {
         partition,
         error_code: 0,
@@ -143,14 +194,18 @@ pub(crate) fn fetch_response() -> Outcome<()> {
         topics: vec![FetchTopicHead {
             name: topic().to_string(),
             topic_id: Default::default(),
-            partitions: (0..6).map(partition).collect(),
+            partitions: (0..partitions).map(partition).collect(),
         }],
         ..FetchResponseHead::default()
     };
-    let header = head(FETCH.key, FETCH.version)?;
+    let header = head(api.key, api.version)?;
     calls(
         |_| Ok(()),
         |()| encode_fetch_response(&header, &response),
-        |frame| frame.as_ref().is_ok_and(|f| f.gaps.len() == 6),
+        |frame| {
+            frame
+                .as_ref()
+                .is_ok_and(|f| f.gaps.len() == partitions as usize)
+        },
     )
 }
