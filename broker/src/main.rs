@@ -7,5 +7,6 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     strandline_env::freed_memory::give_back_with(allocator::give_back);
+    strandline_security::install_default_provider();
     strandline_broker::cli::run()
 }

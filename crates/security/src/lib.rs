@@ -38,4 +38,5 @@ pub use tls::configs::ClientTls;
 pub use tls::context::TlsContext;
 pub use tls::contexts::{NodeAdmission, TlsContexts};
 pub use tls::error::{HandshakeError, StoreError, TlsError};
+pub use tls::provider::install_default_provider;
 pub use tls::refusals::explain_refusal;

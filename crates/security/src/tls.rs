@@ -11,6 +11,7 @@ mod metrics;
 mod pem;
 mod pkcs12;
 mod principal_rules;
+pub(crate) mod provider;
 pub(crate) mod refusals;
 pub(crate) mod stores;
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
@@ -22,6 +22,7 @@ use strandline_types::Principal;
 use crate::tls::certificate::Certificate;
 use crate::tls::error::{HandshakeError, TlsError};
 use crate::tls::principal_rules::PrincipalRules;
+use crate::tls::provider::{CIPHER_SUITES, default_provider};
 use crate::tls::stores::{self, Stores};
 use crate::tls::verifier::AnyHostName;
 
@@ -142,7 +143,7 @@ fn versions(ssl: &SslSettings) -> Vec<&'static SupportedProtocolVersion> {
 }
 
 fn provider(ssl: &SslSettings) -> CryptoProvider {
-    let mut provider = aws_lc_rs::default_provider();
+    let mut provider = default_provider();
     if !ssl.cipher_suites.is_empty() {
         provider.cipher_suites = ssl
             .cipher_suites
@@ -155,7 +156,7 @@ fn provider(ssl: &SslSettings) -> CryptoProvider {
 
 /// Finds a cipher suite by its IANA name.
 fn suite(name: &str) -> Option<SupportedCipherSuite> {
-    aws_lc_rs::ALL_CIPHER_SUITES.iter().copied().find(|suite| {
+    CIPHER_SUITES.iter().copied().find(|suite| {
         let own = suite.suite().as_str();
         own.is_some_and(|own| own.replace("TLS13_", "TLS_") == name)
     })

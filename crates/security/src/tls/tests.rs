@@ -1,16 +1,23 @@
 //! Tests of stores, handshakes and renewals, with the files in `testdata`.
 
+use std::io::{Read, Write};
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rustls::{ClientConnection, Connection, ServerConnection};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{
+    ClientConfig, ClientConnection, Connection, RootCertStore, ServerConnection,
+    SupportedCipherSuite,
+};
 use strandline_config::BrokerConfig;
 use strandline_config::testing::broker_config;
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
 
 use crate::tls::certificate::Certificate;
-use crate::tls::{pem, pkcs12};
+use crate::tls::{pem, pkcs12, provider};
 use crate::{HandshakeError, StoreError, TlsContext, TlsContexts, TlsError};
 
 fn path(name: &str) -> String {
@@ -43,6 +50,17 @@ fn problem(key_store: &str, settings: &[&str]) -> StoreError {
     }
 }
 
+fn transfer(from: &mut Connection, to: &mut Connection) -> Result<(), rustls::Error> {
+    let mut bytes = Vec::new();
+    while from.write_tls(&mut bytes).unwrap() > 0 {}
+    let mut rest = bytes.as_slice();
+    while !rest.is_empty() {
+        to.read_tls(&mut rest).unwrap();
+        to.process_new_packets()?;
+    }
+    Ok(())
+}
+
 /// Runs a handshake in memory. Returns the client's principal and the cipher suite.
 fn handshake(
     server: &TlsContext,
@@ -55,16 +73,7 @@ fn handshake(
         name,
     )?);
     let mut to = Connection::from(ServerConnection::new(server.server_config())?);
-    let transfer = |from: &mut Connection, to: &mut Connection| {
-        let mut bytes = Vec::new();
-        while from.write_tls(&mut bytes).unwrap() > 0 {}
-        let mut rest = bytes.as_slice();
-        while !rest.is_empty() {
-            to.read_tls(&mut rest).unwrap();
-            to.process_new_packets()?;
-        }
-        Ok::<_, rustls::Error>(())
-    };
+
     while from.is_handshaking() || to.is_handshaking() {
         transfer(&mut from, &mut to)?;
         transfer(&mut to, &mut from)?;
@@ -268,4 +277,59 @@ proptest! {
         let _ = pkcs12::decrypt_key(&certificate, "");
         let _ = pem::key(&String::from_utf8_lossy(&damaged(file.into())), "");
     }
+}
+
+#[test]
+fn records_of_ring_and_of_aws_lc_are_the_same() {
+    let address = |suite: SupportedCipherSuite| match suite {
+        SupportedCipherSuite::Tls13(suite) => std::ptr::from_ref(suite).addr(),
+        SupportedCipherSuite::Tls12(suite) => std::ptr::from_ref(suite).addr(),
+    };
+    let server = open("broker.pem", &[]).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots
+        .add(CertificateDer::from_pem_file(path("ca.pem")).unwrap())
+        .unwrap();
+    let mut tried = 0;
+    for (mixed, own) in provider::cipher_suites(true)
+        .into_iter()
+        .zip(provider::cipher_suites(false))
+    {
+        let name = mixed.suite().as_str().unwrap();
+        assert_eq!(mixed.suite(), own.suite());
+        assert_eq!(
+            address(mixed) != address(own),
+            name.contains("AES"),
+            "{name}"
+        );
+        let only_mixed = CryptoProvider {
+            cipher_suites: vec![mixed],
+            ..provider::default_provider()
+        };
+        let config = ClientConfig::builder_with_provider(only_mixed.into())
+            .with_protocol_versions(&[mixed.version()])
+            .unwrap()
+            .with_root_certificates(roots.clone())
+            .with_no_client_auth();
+        let host = "localhost".try_into().unwrap();
+        let mut from = Connection::from(ClientConnection::new(config.into(), host).unwrap());
+        let mut to = Connection::from(ServerConnection::new(server.server_config()).unwrap());
+        // A suite of TLS 1.2 fits only one kind of key.
+        if transfer(&mut from, &mut to).is_err() {
+            continue;
+        }
+        from.writer().write_all(&[1; 5_000]).unwrap();
+        to.writer().write_all(&[2; 5_000]).unwrap();
+        for _ in 0..3 {
+            transfer(&mut to, &mut from).unwrap();
+            transfer(&mut from, &mut to).unwrap();
+        }
+        for (end, expected) in [(&mut to, 1), (&mut from, 2)] {
+            let mut received = [0; 5_000];
+            end.reader().read_exact(&mut received).unwrap();
+            assert_eq!(received, [expected; 5_000], "{name}");
+        }
+        tried += 1;
+    }
+    assert_eq!(tried, 6);
 }
