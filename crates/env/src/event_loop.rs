@@ -43,7 +43,8 @@ pub struct EventLoop {
 
 #[derive(Debug)]
 struct Shared {
-    runtime: Runtime,
+    /// `None` only during the drop.
+    runtime: Option<Runtime>,
     jobs: Arc<Jobs>,
     occupancy: Arc<Mutex<Occupancy>>,
 }
@@ -63,7 +64,7 @@ impl EventLoop {
 
     /// Returns the runtime, to spawn a task on it. Returns `None` if its threads cannot start.
     pub fn handle(&self) -> Option<&Handle> {
-        self.shared().map(|shared| shared.runtime.handle())
+        self.shared()?.runtime.as_ref().map(Runtime::handle)
     }
 
     /// Runs `future` on the loop. Returns `None` if its task panicked. Dropping the call cancels the work.
@@ -110,6 +111,15 @@ impl Drop for EventLoop {
     }
 }
 
+impl Drop for Shared {
+    fn drop(&mut self) {
+        // The last owner may be an async task, in which tokio refuses an ordinary drop.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
 impl Shared {
     fn start() -> io::Result<Arc<Self>> {
         let occupancy = Arc::new(Mutex::new(Occupancy::new(system_instant())));
@@ -121,7 +131,7 @@ impl Shared {
             .on_thread_unpark(move || after_sleep.lock().wake_up(system_instant()))
             .build()?;
         let shared = Arc::new(Self {
-            runtime,
+            runtime: Some(runtime),
             jobs: Arc::new(Jobs::new()?),
             occupancy,
         });
@@ -146,9 +156,10 @@ impl Shared {
     }
 
     fn run_until_replaced(&self) {
+        let Some(runtime) = &self.runtime else { return };
         JOBS.set(Some(Arc::clone(&self.jobs)));
         // Between two calls of `block_on`, the runtime is free for the other thread.
-        while self.runtime.block_on(self.jobs.wait()) && self.jobs.run_all() {}
+        while runtime.block_on(self.jobs.wait()) && self.jobs.run_all() {}
         JOBS.set(None);
     }
 }

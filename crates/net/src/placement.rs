@@ -9,6 +9,8 @@
 //!
 //! Before any other request starts, its connection returns to the workers.
 
+use std::time::Duration;
+
 use strandline_env::EventLoop;
 use strandline_wire::Api;
 
@@ -17,6 +19,14 @@ use strandline_wire::Api;
 const MIN_IN_A_ROW: u8 = 16;
 /// A larger response would delay the other connections of the event loop by more than about 0.1 ms.
 const SMALL_RESPONSE_BYTES: usize = 256 << 10;
+
+/// A request that takes this long to start is slow, for example because it compresses or decompresses much.
+const SLOW_START: Duration = Duration::from_micros(500);
+/// What a slow start adds to a connection's score. Any other takes 1 away. A single slow start proves
+/// nothing, because the thread may only have waited for a processor.
+const SLOW_START_SCORE: u8 = 4;
+/// From this score on, a connection is too slow for the event loop. The score stops at twice as much.
+const TOO_SLOW_SCORE: u8 = 8;
 
 /// The threads that can serve a connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -80,12 +90,21 @@ pub struct Placement {
     /// The best place for the last requests, and their number.
     best: Place,
     in_a_row: u8,
+    slow_score: u8,
 }
 
 impl Placement {
     /// Returns where the connection is served, or must move to.
     pub fn place(&self) -> Place {
         self.place
+    }
+
+    /// Records how long a request kept its connection's task busy.
+    pub(crate) fn note_start(&mut self, took: Duration) {
+        self.slow_score = match took >= SLOW_START {
+            true => (self.slow_score + SLOW_START_SCORE).min(2 * TOO_SLOW_SCORE),
+            false => self.slow_score.saturating_sub(1),
+        };
     }
 
     /// Records the best place for the next request. Returns `true` if the connection must move before it starts.
@@ -98,6 +117,10 @@ impl Placement {
         is_idle: bool,
         event_loop: &impl LoopCapacity,
     ) -> bool {
+        let best = match best {
+            Place::EventLoop if self.slow_score >= TOO_SLOW_SCORE => Place::Workers,
+            other => other,
+        };
         if std::mem::replace(&mut self.best, best) != best {
             self.in_a_row = 0;
         }
@@ -191,6 +214,23 @@ mod tests {
             send(placement, Api::Produce, 1, Load::Overloaded),
             Place::Workers
         );
+    }
+
+    #[test]
+    fn a_connection_with_many_slow_requests_stays_on_the_workers() {
+        for (slow_every, expected) in [
+            (1, Place::Workers),
+            (3, Place::Workers),
+            (20, Place::EventLoop),
+        ] {
+            let placement = &mut Placement::default();
+            send(placement, Api::Produce, 100, Load::Light);
+            for request in 0..100 {
+                placement.note_start(SLOW_START * u32::from(request % slow_every == 0));
+                let place = send(placement, Api::Produce, 1, Load::Light);
+                assert!(request < 10 || place == expected, "every {slow_every}");
+            }
+        }
     }
 
     #[test]

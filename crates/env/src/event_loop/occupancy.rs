@@ -12,6 +12,11 @@ const OVERLOADED_SLEEP_SHARE: f64 = 0.2;
 const ADMISSIONS_PER_WINDOW: u32 = 8;
 /// After an overload, the loop admits no task for this long.
 const OVERLOAD_PAUSE: Duration = Duration::from_secs(5);
+/// If the next overload follows soon after the pause, the load has not changed, and the pause grows by this factor.
+const PAUSE_GROWTH: u32 = 4;
+const MAX_PAUSE: Duration = Duration::from_secs(300);
+/// An overload that comes later than this after the pause is a new one.
+const RELAPSE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(super) struct Occupancy {
@@ -22,6 +27,8 @@ pub(super) struct Occupancy {
     admissions_left: u32,
     is_overloaded: bool,
     paused_until: Instant,
+    /// The length of the last pause.
+    pause: Duration,
 }
 
 impl Occupancy {
@@ -33,6 +40,7 @@ impl Occupancy {
             admissions_left: ADMISSIONS_PER_WINDOW,
             is_overloaded: false,
             paused_until: now,
+            pause: Duration::ZERO,
         }
     }
 
@@ -71,8 +79,11 @@ impl Occupancy {
         let sleep_share = std::mem::take(&mut self.slept).div_duration_f64(length);
         self.window_start = now;
         self.is_overloaded = sleep_share < OVERLOADED_SLEEP_SHARE;
-        if self.is_overloaded {
-            self.paused_until = now + OVERLOAD_PAUSE;
+        if self.is_overloaded && now >= self.paused_until {
+            let is_relapse = now < self.paused_until + RELAPSE_TIME;
+            let longer = self.pause * PAUSE_GROWTH * u32::from(is_relapse);
+            self.pause = longer.clamp(OVERLOAD_PAUSE, MAX_PAUSE);
+            self.paused_until = now + self.pause;
         }
         let has_room = sleep_share >= ADMITTING_SLEEP_SHARE && now >= self.paused_until;
         self.admissions_left = if has_room { ADMISSIONS_PER_WINDOW } else { 0 };
@@ -112,5 +123,19 @@ mod tests {
         // A sleep counts before it ends.
         occupancy.fall_asleep(now);
         assert!(occupancy.admit(now + OVERLOAD_PAUSE));
+    }
+
+    #[test]
+    fn a_steady_load_that_does_not_fit_overloads_the_loop_rarely() {
+        let start = Instant::now();
+        let mut occupancy = Occupancy::new(start);
+        let mut now = start;
+        let mut admitted = 0;
+        let mut overloads = 0;
+        while now < start + Duration::from_secs(600) {
+            overloads += usize::from(admitted > 0);
+            (now, admitted) = window(&mut occupancy, now, if admitted > 0 { 0.0 } else { 1.0 });
+        }
+        assert_eq!(overloads, 5);
     }
 }

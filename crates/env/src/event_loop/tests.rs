@@ -99,3 +99,18 @@ async fn dropping_the_loop_ends_its_tasks() {
     drop(event_loop);
     assert!(ended.await.is_err());
 }
+
+#[tokio::test]
+async fn an_async_task_may_outlive_the_threads_of_the_loop() {
+    let shared = Shared::start().unwrap();
+    shared.jobs.stop();
+    while Arc::strong_count(&shared) > 1 {
+        tokio::task::yield_now().await;
+    }
+    let runtime = shared.runtime.as_ref().unwrap().handle().clone();
+    drop(shared);
+    assert_eq!(
+        run_on(Some(&runtime), "test", Box::pin(async {})).await,
+        None
+    );
+}

@@ -276,15 +276,22 @@ impl<S: Service> RequestReader<'_, S> {
             let bytes = if api == Api::Produce { weight } else { length };
             share = Some(self.network.memory.for_request(Some(api), bytes).await);
         }
-        let Input { login, session, .. } = &mut *self.input;
+        let Input {
+            login,
+            session,
+            placement,
+            ..
+        } = &mut *self.input;
         let reply = login
             .as_mut()
             .and_then(|login| login.intercept(&header, &body, self.in_flight));
         let is_last = reply.as_ref().is_some_and(|reply| reply.is_last);
+        let began = self.network.clock.instant();
         let slot = match reply {
             None => self.service.start(self.client, session, header, body).await,
             Some(reply) => Ok(login_slot(reply, self.network.clock.clone())),
         };
+        placement.note_start(self.network.clock.since(began));
         if let Some((remaining, share)) = S::take_remaining_bytes(session).zip(share.as_mut()) {
             share.resize(weight.min(MIN_PRODUCE_BYTES + remaining));
         }
