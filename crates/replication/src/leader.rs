@@ -194,6 +194,26 @@ impl LeaderState {
         true
     }
 
+    /// Counts a follower that was at the log end as caught up until its last fetch of any partition.
+    ///
+    /// A session reads an idle partition only now and then, but at least twice per `max_lag_ms`. The credit ends
+    /// there, because the partition may have left the session.
+    pub fn credit_idle_fetches(
+        &mut self,
+        max_lag_ms: i64,
+        last_fetch_ms: impl Fn(BrokerId) -> Option<i64>,
+    ) {
+        for follower in &mut self.followers {
+            let was_at_end =
+                follower.written_end >= 0 && follower.caught_up_ms >= follower.last_fetch_ms;
+            if was_at_end && let Some(fetched_ms) = last_fetch_ms(follower.id) {
+                let credited_ms =
+                    fetched_ms.min(follower.last_fetch_ms.saturating_add(max_lag_ms / 2));
+                follower.caught_up_ms = follower.caught_up_ms.max(credited_ms);
+            }
+        }
+    }
+
     /// Returns the offset of a follower's last fetch, or `None` if this state has not recorded one.
     pub fn position_of(&self, id: BrokerId) -> Option<Offset> {
         let follower = self.followers.iter().find(|follower| follower.id == id)?;

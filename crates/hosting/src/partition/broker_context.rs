@@ -1,6 +1,7 @@
 //! State that all partitions of this broker share: a view of the cluster, the broker's pressures, and
 //! signals to its tasks.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
@@ -53,6 +54,8 @@ pub(crate) struct BrokerContext {
 pub(crate) struct IsrSignals {
     /// Notified when a local leader may need an ISR change.
     pub(crate) may_change: Notify,
+    /// When each follower last sent a fetch for any partition, in monotonic ms. Take no other lock while holding this one.
+    pub(crate) last_fetches: Mutex<HashMap<BrokerId, i64>>,
     /// Whether a local replica has lost records that other replicas have.
     pub(crate) has_damage: AtomicBool,
     /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.

@@ -149,6 +149,12 @@ async fn log_absent_leaders(host: &Host) {
     }
 }
 
+/// Records that a follower has sent a fetch, which also speaks for its idle partitions.
+pub fn note_fetch(replicas: &ReplicaManager, follower: BrokerId, now_ms: i64) {
+    let last_fetches = &replicas.broker_context().isr.last_fetches;
+    last_fetches.lock().insert(follower, now_ms);
+}
+
 /// Returns `true` if a local replica may be damaged or on a failed disk.
 pub fn may_have_failed(host: &Host) -> bool {
     let has_damage = &host.replicas.broker_context().isr.has_damage;

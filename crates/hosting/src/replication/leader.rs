@@ -176,7 +176,6 @@ impl<'p> Leader<'p> {
         self.partition.log.start().persist()?;
         if is_new {
             self.partition.configure(None);
-            self.partition.watchers.wake();
         }
         Ok(self.partition.log.log_start_offset())
     }
@@ -220,6 +219,10 @@ impl<'p> Leader<'p> {
         let term = replica.term_mut()?;
         let log_end = log.log_end_offset();
         let committed = log.high_watermark();
+        let last_fetches = &partition.broker_context.isr.last_fetches;
+        let max_lag_ms = partition.broker_context.max_lag_ms();
+        term.isr
+            .credit_idle_fetches(max_lag_ms, |id| last_fetches.lock().get(&id).copied());
         let proposal =
             partition.with_context(|context| term.isr.propose(log_end, committed, context));
         let leader_epoch = term.epoch();

@@ -100,7 +100,6 @@ impl Leaving {
                 log.start().advance_to(own.local)?;
                 log.start().persist()?;
                 partition.configure(None);
-                partition.watchers.wake();
             }
             Leave::Purge => {
                 partition.configure(None);

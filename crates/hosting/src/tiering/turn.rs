@@ -113,6 +113,7 @@ impl<'a> TierTurn<'a> {
                 log.start().advance_to(log.local_log_start_offset())
             })
             .await?;
+            self.partition.watchers.wake();
         }
         let remote = &self.chain.open().await?;
         self.used = Some(Arc::clone(remote));

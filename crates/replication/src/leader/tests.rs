@@ -155,3 +155,19 @@ fn only_a_complete_isr_at_the_log_end_is_settled() {
     assert!(leader.fetched(&fetch(2, 101, 101, 2)) && leader.fetched(&fetch(3, 101, 101, 2)));
     assert!(!leader.is_settled(101));
 }
+
+//
+#[test]
+fn the_lag_of_an_idle_partition_counts_from_the_last_fetch_of_its_follower() {
+    // The follower stops after 300 ms, or it goes on without this partition, or it was not at the end.
+    for (offset, stops_ms, removed_ms) in [(100, 300, 1310), (100, i64::MAX, 1520), (99, 300, 1010)]
+    {
+        let mut leader = leader(&[1, 2], &[]);
+        leader.fetched(&fetch(2, offset, 100, 10));
+        let is_removed = |now_ms: &i64| {
+            leader.credit_idle_fetches(1000, |_| Some(stops_ms.min(*now_ms)));
+            leader.propose(101, 100, &at(*now_ms, 1)).is_some()
+        };
+        assert_eq!((10..2000).step_by(10).find(is_removed), Some(removed_ms));
+    }
+}

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use futures::FutureExt;
 use strandline_fetch_session::{Interest, Token};
+use strandline_hosting::replication::isr;
 use strandline_hosting::{Leader, Side, Throttles};
 use strandline_net::Outcome;
 
@@ -34,6 +35,11 @@ pub(super) async fn serve(
     let clock = &context.broker.clock;
     let throttles = context.broker.replicas.throttles();
     let mut deadline = clock.after(limits.max_wait);
+    isr::note_fetch(
+        &context.broker.replicas,
+        follower.broker_id,
+        clock.monotonic_ms(),
+    );
     record_positions(&follower, &mut polled.wanted, &limits);
     let mut unrecorded = BTreeSet::new();
     let mut turn = None;
