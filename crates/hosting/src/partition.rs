@@ -444,6 +444,8 @@ impl Partition {
         }
         self.note_change();
         self.note_end_of_tiering();
+        // F-43: a session reads an idle partition only if it hears of the new start.
+        self.watchers.wake();
     }
 
     /// Returns `true` if the topic's own settings turn tiering off.
