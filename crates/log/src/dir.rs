@@ -258,8 +258,11 @@ impl DirShared {
         for callback in callbacks {
             callback(&fault);
         }
-        // After a failed flush, the kernel drops the unwritten data. The next startup must
-        // therefore assume that records are missing.
+        self.distrust_unflushed();
+    }
+
+    /// Makes the next startup assume that records are missing. After a failed flush, the kernel drops the unwritten data.
+    pub(crate) fn distrust_unflushed(&self) {
         if let Err(error) = last_run::revoke(&self.path) {
             tracing::debug!(%error, "cannot remove last-run from the failed log directory");
         }

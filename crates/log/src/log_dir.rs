@@ -345,6 +345,12 @@ impl LogDir {
         let _no_move = self.shared.moving.lock();
         let result = self.close_logs();
         self.stop();
+        if result
+            .as_ref()
+            .is_err_and(|error| matches!(error, LogError::Io { .. }) && !error.is_transient())
+        {
+            self.shared.distrust_unflushed();
+        }
         if let Err(error) = &result {
             tracing::error!(
                 dir = %self.path().display(), %error,

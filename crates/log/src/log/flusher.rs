@@ -149,9 +149,15 @@ impl LogFlusher {
                 sealed.written_size
             })
         };
+        let Some(size) = size else {
+            return Ok(());
+        };
+        let modified = file.metadata().and_then(|metadata| metadata.modified());
         let path = || SegmentFile::Log.path(&self.local.folder(), segment.base_offset);
-        size.map_or(Ok(()), |size| sys::set_len(file, size))
-            .map_err(|e| LogError::io("trim", path(), e))
+        sys::set_len(file, size).map_err(|e| LogError::io("trim", path(), e))?;
+        // No record has changed. A new time would void the resume point, which costs only a longer start.
+        let _ = modified.and_then(|time| file.set_modified(time));
+        Ok(())
     }
 
     fn flush_when(&self, offset: Offset, may_start: fn(&LogState) -> bool) -> Result<(), LogError> {

@@ -14,11 +14,11 @@ use crate::resume::file::FILE_NAME;
 use crate::resume::saver::{self, MIN_GAIN};
 use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
-use crate::sys::tests::full_disk::FullDisk;
+use crate::sys::tests::full_disk::{FullDisk, allow_flushes_below, fail_flushes_below};
 use crate::sys::tests::journal::{self, Op};
 use crate::sys::tests::reads;
 use crate::tests::batches::BatchSpec;
-use crate::{Log, LogConfig, LogDir, LogDirOptions, TailBudget};
+use crate::{Log, LogConfig, LogDir, LogDirOptions, TailBudget, last_run};
 
 /// The size of a batch of [`Broker::fill`].
 const BATCH_BYTES: u64 = 1061;
@@ -407,4 +407,32 @@ fn the_file_stays_small_and_keeps_the_points_of_idle_logs() {
     let size = fs::metadata(root.path().join(FILE_NAME)).unwrap().len();
     assert!(size < 300_000, "{size}");
     assert!(broker.restart().1 < size + 20 * BATCH_BYTES);
+}
+
+#[test]
+fn a_failed_flush_at_the_stop_voids_the_points() {
+    let root = TempDir::new().unwrap();
+    let broker = with_point(root.path());
+    last_run::begin_run(root.path(), 1, true).unwrap();
+    fail_flushes_below(&root.path().join("t-0"));
+    assert!(broker.dir.close().is_err());
+    allow_flushes_below(&root.path().join("t-0"));
+    assert_eq!(last_run::LastRun::read(root.path()), None);
+    assert!(broker.restart().1 >= 1000 * BATCH_BYTES);
+}
+
+#[test]
+fn a_kill_during_the_stop_keeps_the_point_of_a_preallocated_log() {
+    let root = TempDir::new().unwrap();
+    let broker = Broker::open(root.path(), &LogConfig::default()).add_logs(1);
+    broker.fill(1000);
+    let path = first_file(root.path(), SegmentFile::Log);
+    let file = fs::File::options().write(true).open(path).unwrap();
+    // The last write and the stop could fall into one tick of the kernel's clock.
+    file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    broker.save(MIN_GAIN);
+    let log = &broker.logs[0];
+    log.local.lock_state().segments.active_mut().preallocated_to = 1 << 21;
+    log.lifecycle().close_files().unwrap();
+    assert!(broker.restart().1 < 20 * BATCH_BYTES);
 }
