@@ -1,7 +1,7 @@
 //! Reads and checks the log files for one connection's fetches. Rules: F-4, H-14.
 //!
 //! If the broker must encrypt or compress the records, it keeps the bytes that it checks, so it reads
-//! them once. Otherwise, and without spare memory, the response has only the checked file ranges.
+//! them once. When the spare memory ends, a large response ends too. Any other response has only the checked file ranges.
 //!
 //! While a response is sent to a reader that catches up, the same job checks the reader's next ranges.
 //! A response's size precedes its records, so the check of its own ranges must be complete before.
@@ -22,6 +22,9 @@ use crate::file_reads::ahead::{Ahead, Checked, MAX_AGE};
 /// A smaller read costs too little to check it early.
 const MIN_AHEAD_BYTES: usize = 256 << 10;
 
+/// A response may always grow to this size, even if it must then read its records twice.
+const MIN_RESPONSE_BYTES: usize = 4 << 20;
+
 /// The ranges that were checked for a connection's next fetch.
 #[derive(Debug, Default)]
 pub(crate) struct CheckedAhead(Arc<Mutex<Ahead>>);
@@ -38,6 +41,8 @@ pub(crate) struct FileReads {
     next: Vec<(Arc<Log>, LocalRead)>,
     /// Whether other jobs need the pool's threads.
     is_pool_busy: bool,
+    /// The bytes that the job reads even without spare memory.
+    needed_bytes: usize,
 }
 
 impl FileReads {
@@ -63,7 +68,13 @@ impl FileReads {
             ahead: guard,
             next: Vec::new(),
             is_pool_busy: broker.io.is_busy(),
+            needed_bytes: usize::MAX,
         }
+    }
+
+    /// Lets the job return fewer records than its limits allow, instead of reading them twice. It still reads `min_bytes`.
+    pub(crate) fn stop_at_spare_memory(&mut self, min_bytes: usize) {
+        self.needed_bytes = min_bytes.max(MIN_RESPONSE_BYTES);
     }
 
     /// Returns checked batches, and the memory that is reserved for their bytes. Blocks.
@@ -81,9 +92,18 @@ impl FileReads {
                 memory = share;
                 read
             }
-            None => Reader::of(partition)
-                .read_local_into(wanted, |bytes| self.buffer(bytes, &mut memory))?,
+            None => {
+                let max_bytes = wanted.max_bytes.min(self.room());
+                Reader::of(partition).read_local_into(
+                    LocalRead {
+                        max_bytes,
+                        ..wanted
+                    },
+                    |bytes| self.buffer(bytes, &mut memory),
+                )?
+            }
         };
+        self.needed_bytes = self.needed_bytes.saturating_sub(read.size_in_bytes);
         if read.size_in_bytes >= MIN_AHEAD_BYTES && read.end_offset < wanted.upper {
             let offset = read.end_offset;
             self.next
@@ -103,13 +123,14 @@ impl FileReads {
         for (log, wanted) in &self.next {
             let began = self.clock.instant();
             let mut memory = None;
-            let buffer_for = |bytes| self.buffer(bytes, &mut memory);
+            let mut buffer_for = |bytes| self.early_buffer(bytes, &mut memory);
+            let keeps_bytes = self.network.is_some();
             let read = EarlyRead::new(
                 log,
                 wanted.offset,
                 wanted.max_bytes,
                 wanted.upper,
-                buffer_for,
+                keeps_bytes.then_some(&mut buffer_for),
             );
             if let Some(read) = read {
                 ahead.add(
@@ -122,6 +143,21 @@ impl FileReads {
                 );
             }
         }
+    }
+
+    /// Returns the most bytes that the next read should have.
+    fn room(&self) -> usize {
+        let Some(network) = &self.network else {
+            return usize::MAX;
+        };
+        let (left, _) = network.memory.spare_bytes();
+        left.max(self.needed_bytes)
+    }
+
+    /// Like [`FileReads::buffer`], but leaves half of the spare memory to the fetches that clients wait for.
+    fn early_buffer(&self, bytes: usize, memory: &mut Option<Share>) -> Option<Buffer> {
+        let (left, all) = self.network.as_ref()?.memory.spare_bytes();
+        (left.saturating_sub(bytes) >= all / 2).then(|| self.buffer(bytes, memory))?
     }
 
     fn buffer(&self, bytes: usize, memory: &mut Option<Share>) -> Option<Buffer> {

@@ -199,15 +199,19 @@ pub(crate) fn memory_of(parts: &[Part]) -> usize {
     parts.iter().map(size).sum()
 }
 
-/// Copies the slices of cold chunks. They would hold the memory of downloads, and a batch can span two.
+/// Copies the slices of cold chunks and of file buffers. They would hold that memory, and a batch can span two chunks.
 fn detach(parts: Vec<Part>) -> Vec<Part> {
+    let copy = |part| match part {
+        Part::Bytes(bytes) => Part::Bytes(Bytes::copy_from_slice(&bytes)),
+        other => other,
+    };
     let slices = parts.iter().map(|part| match part {
         Part::Bytes(bytes) => Some(&bytes[..]),
         Part::Batch(_) | Part::File(_) => None,
     });
     match slices.collect::<Option<Vec<_>>>() {
         Some(slices) => vec![Part::Bytes(Bytes::from(slices.concat()))],
-        None => parts,
+        None => parts.into_iter().map(copy).collect(),
     }
 }
 

@@ -135,8 +135,16 @@ fn early_read_serves_only_its_own_unchanged_batches() {
     // Two writes within a tick of the kernel's clock could have the same time.
     file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
     let intact = bytes_of(&fixture.read(2, 3 * size));
-    let in_files = || EarlyRead::new(log, 2, 3 * size, 8, |_| None);
-    let loaded = || EarlyRead::new(log, 2, 3 * size, 8, |len| Some(Buffer::unpooled(len)));
+    let in_files = || EarlyRead::new(log, 2, 3 * size, 8, None);
+    let loaded = || {
+        EarlyRead::new(
+            log,
+            2,
+            3 * size,
+            8,
+            Some(&mut |len| Some(Buffer::unpooled(len))),
+        )
+    };
     let served = |early: Option<EarlyRead>, start, upper| {
         let read = early.unwrap().into_read(start, upper);
         read.map(|read| bytes_of(&read))
@@ -144,6 +152,12 @@ fn early_read_serves_only_its_own_unchanged_batches() {
     assert_eq!(served(in_files(), 2, 5).as_ref(), Some(&intact));
     assert_eq!(served(in_files(), 3, 8), None);
     assert_eq!(served(loaded(), 2, 4), None);
+    assert!(EarlyRead::new(log, 2, 3 * size, 8, Some(&mut |_| None)).is_none());
+
+    let before_append = in_files();
+    fixture.put(Spec::default().build());
+    assert_eq!(served(before_append, 2, 8).as_ref(), Some(&intact));
+    file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
 
     let [ranges, bytes] = [in_files(), loaded()];
     flip(&file, 4 * size + 100);

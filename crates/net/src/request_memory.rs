@@ -160,6 +160,15 @@ impl RequestMemory {
         taken.is_ok().then(|| Share::new(budget, bytes))
     }
 
+    /// Returns how much memory is left for responses that can do without, and how much they may have in all.
+    pub fn spare_bytes(&self) -> (usize, usize) {
+        let budget = &self.large;
+        let limit = budget.limit / 2;
+        let left = limit.saturating_sub(budget.used.load(Ordering::Relaxed));
+        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        (size(left), size(limit))
+    }
+
     /// Accounts for a response that is already in memory. This may exceed the limit and make other
     /// requests wait.
     pub(crate) fn for_existing_response(&self, bytes: usize) -> Share {

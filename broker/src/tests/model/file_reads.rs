@@ -168,3 +168,40 @@ async fn records_stay_in_the_files_without_spare_memory() {
     let read = Consumer::new(&world, true).fetch(0).await.unwrap();
     assert!(matches!(read.parts[..], [FetchPart::File(_)]));
 }
+
+#[tokio::test]
+async fn large_response_ends_with_the_spare_memory() {
+    let (world, size) = filled().await;
+    let broker = world.broker();
+    let _all = broker.network.memory.try_for_response(1 << 50);
+    let wanted = LocalRead {
+        offset: 0,
+        max_bytes: 10 * size,
+        upper: BATCHES,
+        min_one: false,
+        may_hold: true,
+    };
+    for (min_bytes, expected_batches) in [(1, (4 << 20) / size), (60 * size, 60)] {
+        let mut files = FileReads::new(broker, true, None).await;
+        files.stop_at_spare_memory(min_bytes);
+        let read = |_| {
+            files
+                .read(&world.partition(PLAIN), wanted)
+                .unwrap()
+                .0
+                .size_in_bytes
+        };
+        assert_eq!((0..10).map(read).sum::<usize>() / size, expected_batches);
+    }
+}
+
+#[tokio::test]
+async fn reader_that_needs_the_bytes_makes_no_early_read_without_memory() {
+    let (world, size) = filled().await;
+    let _all = world.broker().network.memory.try_for_response(1 << 50);
+    let mut consumer = Consumer::new(&world, true);
+    for offset in (0..BATCHES).step_by(3) {
+        consumer.fetch(offset).await.unwrap();
+    }
+    assert!(consumer.read_bytes[1] < size, "{:?}", consumer.read_bytes);
+}

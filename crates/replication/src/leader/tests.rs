@@ -159,7 +159,7 @@ fn only_a_complete_isr_at_the_log_end_is_settled() {
 //
 #[test]
 fn the_lag_of_an_idle_partition_counts_from_the_last_fetch_of_its_follower() {
-    // The follower stops after 300 ms, or it goes on without this partition, or it was not at the end.
+    // The follower stops after 300 ms, or it continues without this partition, or it was not at the end.
     for (offset, stops_ms, removed_ms) in [(100, 300, 1310), (100, i64::MAX, 1520), (99, 300, 1010)]
     {
         let mut leader = leader(&[1, 2], &[]);

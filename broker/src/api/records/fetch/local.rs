@@ -50,6 +50,7 @@ pub(super) async fn read_disk(
         .then_some(&context.shared.checked_ahead);
     let keeps_bytes = limits.needs_bytes && limits.may_hold_batches;
     let mut files = FileReads::new(&context.broker, keeps_bytes, ahead).await;
+    files.stop_at_spare_memory(limits.min_bytes);
     let (reply, mut replied) = oneshot::channel();
     let job = move || {
         let read = |request| read_partition(request, &limits, &mut budget, &mut files);

@@ -74,7 +74,8 @@ pub(super) async fn read_remote(
     // the next fetch.
     let was_over = wait.is_over(&context.broker.clock);
     let cutoff = &Cutoff::default();
-    if entries.iter().any(|entry| entry.result.memory.is_some()) {
+    let has_cold_records = |entry: &Entry<'_>| entry.is_remote() && entry.result.bytes > 0;
+    if entries.iter().any(has_cold_records) {
         cutoff.trigger();
     }
     let mut jobs = Vec::new();
