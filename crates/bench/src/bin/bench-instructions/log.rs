@@ -1,8 +1,8 @@
 //! A temporary log for benchmarks, and the case that measures an append on the calling thread. The
 //! write runs on another thread and is not counted.
 
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use strandline_log::{Log, LogConfig, LogDir, LogDirOptions, TailBudget};
@@ -71,25 +71,24 @@ pub(crate) fn append_ordinary() -> Outcome<()> {
     append_each(&ordinary_batch()?)
 }
 
+/// Holds the writer in its first turn. The cost of waking it would depend on the moment at which it falls asleep.
 fn append_each(bytes: &Bytes) -> Outcome<()> {
     let fixture = Fixture::new(64 << 20, LogConfig::default())?;
+    let append = |batch| fixture.log.appender().append_as_leader(batch, 0, NOW_MS);
+    let gate = Arc::new(Mutex::new(()));
+    let _closed = gate.lock();
+    let writer_gate = Arc::clone(&gate);
+    let (sender, first_turn) = sync_channel(1);
+    fixture.log.writer().set_on_written(Box::new(move |_| {
+        // Only the first turn is awaited.
+        let _ = sender.try_send(());
+        drop(writer_gate.lock());
+    }));
+    append(Batch::from_bytes(bytes.clone())?)?;
+    first_turn.recv()?;
     calls(
-        |_| {
-            // Wait for earlier writes, so that every append has to wake the writer thread.
-            fixture.wait_until_idle()?;
-            Ok(Batch::from_bytes(bytes.clone())?)
-        },
-        |batch| fixture.log.appender().append_as_leader(batch, 0, NOW_MS),
+        |_| Ok(Batch::from_bytes(bytes.clone())?),
+        append,
         |appended| appended.is_ok(),
     )
-}
-
-impl Fixture {
-    fn wait_until_idle(&self) -> Outcome<()> {
-        let end = self.log.log_end_offset();
-        if end > 0 {
-            self.wait(end)?;
-        }
-        Ok(())
-    }
 }
