@@ -180,7 +180,7 @@ fn api_versions() {
                     ("group.version", 1, 1),
                     ("share.version", 2, 2),
                     ("strandline.console.version", 1, 1),
-                    ("strandline.defaults.version", 2, 2),
+                    ("strandline.defaults.version", 3, 3),
                     ("strandline.metadata.version", 3, 3),
                     ("strandline.settings.version", 1, 1),
                     ("transaction.version", 2, 2)

@@ -33,6 +33,8 @@ pub struct DynamicConfigs {
     pub has_new_defaults: bool,
     /// Whether it was created with the scrub, the balancing of traffic, and the savings between zones.
     pub has_second_defaults: bool,
+    /// Whether it was created with offsets that last as long as their records, and a grace period for backfills.
+    pub has_third_defaults: bool,
     /// Whether the feature level allows compaction in the bucket.
     pub may_compact_in_bucket: bool,
     /// Whether it allows a compacted topic to have a table.

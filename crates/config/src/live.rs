@@ -179,6 +179,7 @@ mod tests {
             broker_defaults: BTreeMap::new(),
             has_new_defaults: false,
             has_second_defaults: false,
+            has_third_defaults: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -19,6 +19,7 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         broker_defaults: image.broker_defaults(),
         has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
         has_second_defaults: image.features().level(DEFAULTS_VERSION) >= 2,
+        has_third_defaults: image.features().level(DEFAULTS_VERSION) >= 3,
         may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
         may_compact_tables: image.features().level(METADATA_VERSION) >= REWIND_LEVEL,
     }

@@ -15,6 +15,7 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 const GROUP_VERSION: &str = "group.version";
 
 /// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering, and level 2 the scrub.
+/// With level 3, offsets last as long as their records, and a backfill does not expire at once.
 pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
 
 /// Level 1 lets a local cluster without logins serve the console by default. It is separate from the
@@ -75,7 +76,7 @@ pub const SUPPORTED: [Supported; 7] = [
     Supported {
         name: DEFAULTS_VERSION,
         min: 0,
-        max: 2,
+        max: 3,
     },
     Supported {
         name: METADATA_VERSION,

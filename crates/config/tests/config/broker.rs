@@ -358,6 +358,7 @@ fn a_broker_is_described_with_sources() {
         broker_defaults: [].into(),
         has_new_defaults: false,
         has_second_defaults: false,
+        has_third_defaults: false,
         cluster: map(&[("max.connections", "20"), ("message.max.bytes", "5")]),
         broker: map(&[("max.connections", "30"), ("num.partitions", "4")]),
     };

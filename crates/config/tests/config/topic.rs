@@ -72,6 +72,7 @@ fn a_topic_inherits_unset_values_from_the_broker() {
         broker_defaults: [].into(),
         has_new_defaults: false,
         has_second_defaults: false,
+        has_third_defaults: false,
         cluster: map(&[("log.retention.ms", "4"), ("log.segment.bytes", "2000000")]),
         broker: map(&[("log.retention.ms", "5")]),
     };
