@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use strandline_metadata::RequestError;
 use strandline_net::Outcome;
 use strandline_node::call::Refusal;
 use strandline_node::call::adapter::Incoming;
@@ -12,7 +13,7 @@ use strandline_types::TopicId;
 use strandline_wire::messages::{
     CreateTopicsRequest, FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest,
 };
-use strandline_wire::{Api, ErrorCode, WireError, decode_request};
+use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_request};
 
 use crate::api::context::{RequestContext, respond};
 use crate::api::refusals;
@@ -28,17 +29,13 @@ pub(super) fn refusal(
     context: &RequestContext,
     body: &Bytes,
 ) -> Result<Option<Outcome>, WireError> {
-    static LINES: Throttle = Throttle::new(10_000);
     let Some(code) = error_for(context, body.clone())? else {
         return Ok(None);
     };
     let header = &context.header;
     context.count_error(code.code());
     let why = reason(header.api.api);
-    // Some responses have no room for a message.
-    if let Some(suppressed) = LINES.pass(context.broker.clock.monotonic_ms()) {
-        tracing::info!(api = header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {why}");
-    }
+    log_refusal(context, why);
     if header.api.api == Api::CreateTopics {
         let mut request: CreateTopicsRequest = decode_request(header, body.clone())?;
         if let Some(call) =
@@ -54,6 +51,24 @@ pub(super) fn refusal(
         }
         _ => Outcome::frame(refusals::frame(header, body.clone(), code, why)?),
     }))
+}
+
+/// Returns the result of creating a topic, for a client that may do so. Many programs create their
+/// topics at each start, and continue only if those exist.
+pub(super) fn refuse_creation(context: &RequestContext, name: &str) -> RequestError {
+    if context.broker.image().topics().by_name(name).is_some() {
+        return RequestError::TopicAlreadyExists(name.to_owned());
+    }
+    log_refusal(context, WHY);
+    RequestError::PolicyViolation(WHY.to_owned())
+}
+
+/// Logs the reason, because some responses have no room for a message.
+fn log_refusal(context: &RequestContext, why: &str) {
+    static LINES: Throttle = Throttle::new(10_000);
+    if let Some(suppressed) = LINES.pass(context.broker.clock.monotonic_ms()) {
+        tracing::info!(api = context.header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {why}");
+    }
 }
 
 fn reason(api: Api) -> &'static str {
@@ -79,6 +94,8 @@ fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>,
         Api::InitProducerId => decode_request::<InitProducerIdRequest>(header, body)?
             .transactional_id
             .is_some(),
+        // The handler refuses each topic after its ACL check, with `refuse_creation`.
+        Api::CreateTopics if !is_call(header, body)? => false,
         Api::ApiVersions
         | Api::SaslHandshake
         | Api::SaslAuthenticate
@@ -112,6 +129,12 @@ fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>,
         _ => return Ok(Some(ErrorCode::PolicyViolation)),
     };
     Ok(is_transactional.then_some(ErrorCode::TransactionalIdAuthorizationFailed))
+}
+
+/// Returns `true` if a CreateTopics request only carries a call.
+fn is_call(header: &RequestHeader, body: Bytes) -> Result<bool, WireError> {
+    let mut request: CreateTopicsRequest = decode_request(header, body)?;
+    Ok(Incoming::take::<CreateTopicsRequest>(&mut request.unknown_tagged_fields).is_some())
 }
 
 impl RequestContext {

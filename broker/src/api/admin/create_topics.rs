@@ -14,6 +14,7 @@ use strandline_wire::messages::create_topics_response::{
 
 use crate::api::admin::mutations::within_quota;
 use crate::api::context::{RequestContext, some_text, text};
+use crate::api::read_only;
 use crate::api::security::access::DENIED;
 use crate::cluster::configs;
 use crate::error_codes;
@@ -44,7 +45,13 @@ pub(crate) async fn handle(
     let timeout = millis_or_zero(request.timeout_ms);
     let topics = unique.iter().map(|t| new_topic(t)).collect();
     let submit = |topics| broker.controller.create_topics(command(topics), timeout);
-    let results = within_quota(context, topics, submit).await;
+    let results = if broker.replay().is_some() {
+        let refuse =
+            |topic: &&CreatableTopic| Err(read_only::refuse_creation(context, &topic.name));
+        unique.iter().map(refuse).collect()
+    } else {
+        within_quota(context, topics, submit).await
+    };
     for created in results.iter().flatten().filter(|_| !request.validate_only) {
         log_lines::topic_created(
             created,

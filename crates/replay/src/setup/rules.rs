@@ -35,6 +35,7 @@ fn rule(mut rest: &str) -> Result<Acl, String> {
         AclOperation::Read,
         AclOperation::Describe,
         AclOperation::DescribeConfigs,
+        AclOperation::Create,
         AclOperation::Delete,
         AclOperation::All,
     ];
