@@ -27,7 +27,8 @@ from replay_broker import COMMITTED, OUT_OF_RANGE, UNCOMMITTED, ReplayBroker, aw
 from share_group import ShareGroup
 from strandline import Strandline
 
-DENIED, POLICY_VIOLATION, STORAGE_ERROR = 29, 44, 56
+DENIED, EXISTS, POLICY_VIOLATION, STORAGE_ERROR = 29, 36, 44, 56
+LEADER_NOT_AVAILABLE = 5
 LOCAL = {"remote.storage.enable": "false"}
 TRANSACTIONS = {"transaction.state.log.num.partitions": 1}
 NO_CATALOGUE = "serving only the tiered records"
@@ -86,6 +87,13 @@ def topics_of(broker):
 def error_of(broker, topic, offset=0, user=None):
     with access.log_in(broker.bootstrap, user) if user else wire.Connection(broker.bootstrap) as connection:
         return fetch(connection, topic, offset)["ErrorCode"]
+
+
+def creation_errors(broker, names, user=None, validate_only=False):
+    topics = [{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1} for name in names]
+    with access.log_in(broker.bootstrap, user) if user else wire.Connection(broker.bootstrap) as connection:
+        response = messages.call(connection, "CreateTopics", 7, {"Topics": topics, "validateOnly": validate_only})
+    return {it["Name"]: it["ErrorCode"] for it in response["Topics"]}
 
 
 def files_in(directory):
@@ -147,7 +155,10 @@ def test_two_brokers_with_their_own_offsets_after_the_cluster_is_gone(operate, r
     assert (error, "read-only replay broker" in message) == (POLICY_VIOLATION, True)
     with pytest.raises(KafkaException, match="TRANSACTIONAL_ID_AUTHORIZATION_FAILED"):
         transactional(first, "writer")
-    assert wire.create_topic(first.bootstrap, "new")[0] == POLICY_VIOLATION
+    for validate_only in (False, True):
+        found = creation_errors(first, ["new", "orders", "scratch"], validate_only=validate_only)
+        assert found == {"new": POLICY_VIOLATION, "orders": EXISTS, "scratch": POLICY_VIOLATION}
+    assert "read-only replay broker" in str(wire.create_topic(first.bootstrap, "new")[1])
     assert wire.delete_topic(first.bootstrap, "orders") == POLICY_VIOLATION
     assert wire.set_topic_config(first.bootstrap, "orders", "retention.ms", "1") == POLICY_VIOLATION
     assert "read-only replay broker" in AdminCommands(first).run("cut").stderr
@@ -222,9 +233,11 @@ def test_the_users_and_acls_of_the_source_apply(operate, replay):
     salted = hashlib.pbkdf2_hmac("sha256", b"secret", b"salt", 4096)
     user = {"Name": "alice", "Mechanism": 1, "Iterations": 4096, "Salt": b"salt", "SaltedPassword": salted}
     assert not messages.errors(site.call("AlterUserScramCredentials", 0, {"Upsertions": [user]}))
-    access.grant(site.bootstrap, "alice", "Read Topic ord*", "Read Group readers")
+    access.grant(site.bootstrap, "alice", "Create Topic ord*", "Read Topic ord*", "Read Group readers")
     eventually(lambda: error_of(broker, "orders", user="alice") == 0, "the permission")
     assert (error_of(broker, "wages", user="alice"), error_of(broker, "orders", user="bob")) == (DENIED, DENIED)
+    created = creation_errors(broker, ["orders", "ordinary", "wages", "new"], user="alice")
+    assert created == {"orders": EXISTS, "ordinary": POLICY_VIOLATION, "wages": DENIED, "new": DENIED}
     login = {"sasl_mechanism": "SCRAM-SHA-256", "sasl_username": "alice", "sasl_password": "secret"}
     assert consume(broker, "orders", 20, security_protocol="SASL_PLAINTEXT", **login) == records
     eventually(lambda: not topics_of(plain), "the ACLs to apply without logins")
@@ -429,7 +442,12 @@ def test_read_only_credentials_and_an_outage_of_the_store(operate, replay, s3):
         proxy.down()
         site.write("orders", numbered("later"))
         eventually(lambda: broker.get("/readyz") == (503, "the source's bucket does not respond\n"), "the end of readiness")
-        eventually(lambda: error_of(broker, "idle") == STORAGE_ERROR, "a retriable error")
+        assert error_of(broker, "idle") == 0
+        with pytest.raises(wire.OffsetError) as refusal:
+            wire.list_offset(broker.bootstrap, "idle", 0, wire.EARLIEST)
+        assert (refusal.value.code, error_of(broker, "idle")) == (LEADER_NOT_AVAILABLE, 0)
+        # The manifest of this topic is due for a refresh.
+        assert wire.list_offset(broker.bootstrap, "orders", 0, wire.EARLIEST) == 0
         proxy.heal()
         await_same(site, broker, "orders", "idle")
         eventually(broker.ready, "readiness")

@@ -204,6 +204,15 @@ impl TieringError {
         }
     }
 
+    /// Returns `true` if the same call may succeed later without an operator.
+    pub fn is_outage(&self) -> bool {
+        match self {
+            Self::Bucket(error) => error.is_outage(),
+            Self::Shared(error) => error.is_outage(),
+            _ => self.is_retriable(),
+        }
+    }
+
     /// Returns `true` if data in the bucket is corrupt.
     pub fn is_corruption(&self) -> bool {
         match self {

@@ -254,6 +254,7 @@ impl RemoteTier {
             node_id: options.node_id,
             writer_id: random_uuid(),
             is_locked: AtomicBool::new(false),
+            has_failed_check: AtomicBool::new(false),
             has_producer_parts: Arc::default(),
         };
         Ok(Self {
@@ -312,6 +313,17 @@ impl RemoteTier {
         self.shared
             .has_producer_parts
             .store(is_allowed, Ordering::Release);
+    }
+
+    /// Records whether the last check of a locked tier has found a problem that needs an operator.
+    pub fn set_failed_check(&self, has_failed: bool) {
+        let flag = &self.shared.has_failed_check;
+        flag.store(has_failed, Ordering::Release);
+    }
+
+    /// Returns `true` if the tier is locked for another reason than an outage.
+    pub fn has_failed_check(&self) -> bool {
+        self.is_locked() && self.shared.has_failed_check.load(Ordering::Acquire)
     }
 
     /// Returns `true` if the tier is locked. See [`RemoteTier::set_locked`].

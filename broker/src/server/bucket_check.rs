@@ -179,6 +179,7 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
                 fatal @ (ServerError::RolledBack | ServerError::Rebuilt | ServerError::Twin(_)),
             ) => return fatal,
             Err(error) => {
+                tier.set_failed_check(needs_operator(&error));
                 if lines.pass(broker.clock.monotonic_ms()).is_some() {
                     let error = cause(&error);
                     tracing::error!(%url, error, "cannot use the object store yet: records stay on the local disks");
@@ -256,6 +257,16 @@ fn is_outage(error: &ServerError) -> bool {
         ServerError::Tier(source) => source.is_retriable(),
         ServerError::Catalogue(RecoveryError::Bucket(source)) => source.is_retriable(),
         _ => false,
+    }
+}
+
+/// Returns `true` if the store refuses this broker, or the bucket is unsuitable.
+fn needs_operator(error: &ServerError) -> bool {
+    match error {
+        ServerError::Bucket { source, .. } => !source.is_outage(),
+        ServerError::Tier(source) => !source.is_outage(),
+        ServerError::Catalogue(RecoveryError::Bucket(source)) => !source.is_outage(),
+        _ => true,
     }
 }
 

@@ -213,7 +213,12 @@ async fn first_offset(
         wanted,
         IsolationLevel::ReadUncommitted,
     )
-    .await?;
+    .await;
+    let found = match found {
+        // F-68: the fetch returns no error, and the next one tries again.
+        Err(PartitionError::BucketOutage) => return Err(StateError::Unavailable.into()),
+        found => found?,
+    };
     let first = if found.offset < 0 {
         latest
     } else {

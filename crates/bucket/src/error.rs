@@ -211,6 +211,16 @@ impl BucketError {
         self.kind.is_retriable()
     }
 
+    /// Returns `true` if the store, its token service or the network has failed, and can recover
+    /// without an operator. A refusal of access is no outage, even if a retry may succeed.
+    pub fn is_outage(&self) -> bool {
+        // A resolver that fails briefly reports unknown names.
+        let may_recover = |cause| cause == Misconfiguration::UnknownHost;
+        self.is_retriable()
+            && self.kind != BucketErrorKind::ClockSkew
+            && self.misconfiguration().is_none_or(may_recover)
+    }
+
     /// Returns `true` if the object or the bucket does not exist.
     pub fn is_not_found(&self) -> bool {
         self.kind == BucketErrorKind::NotFound
@@ -356,6 +366,33 @@ mod tests {
         object_store::Error::Generic {
             store: "S3",
             source: text.to_owned().into(),
+        }
+    }
+
+    // F-68
+    #[test]
+    fn a_refusal_is_no_outage() {
+        let is_outage = |text| BucketError::from_store(Op::Get, "k", generic(text)).is_outage();
+        for text in [
+            "status code: 500",
+            "status code: 502",
+            "status code: 503",
+            "status code: 429",
+            "status code: 408",
+            "status code: 400: <Code>RequestTimeout</Code>",
+            "connection closed before message completed",
+            "dns error: Name or service not known",
+        ] {
+            assert!(is_outage(text), "{text}");
+        }
+        for text in [
+            "status code: 403",
+            "status code: 404",
+            "status code: 400: <Code>ExpiredToken</Code>",
+            "status code: 403: <Code>RequestTimeTooSkewed</Code>",
+            "invalid peer certificate",
+        ] {
+            assert!(!is_outage(text), "{text}");
         }
     }
 

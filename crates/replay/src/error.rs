@@ -95,6 +95,17 @@ pub enum ReadError {
 }
 
 impl ReadError {
+    /// Returns `true` if the read may succeed later without an operator (F-68).
+    pub(crate) fn is_outage(&self) -> bool {
+        match self {
+            Self::Chain(error) => error.is_outage(),
+            Self::Piece(error) => {
+                matches!(&**error, RecoveryError::Bucket(error) if error.is_outage())
+            }
+            Self::Missing(_) | Self::Changed | Self::Transactions(_) | Self::Deleted => false,
+        }
+    }
+
     /// Returns `true` if a newer cut or manifest could explain the error.
     pub(crate) fn may_be_outdated(&self) -> bool {
         match self {

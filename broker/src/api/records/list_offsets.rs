@@ -1,10 +1,10 @@
-//! ListOffsets (2) over both tiers. Rules: O-1 … O-9.
+//! ListOffsets (2) over both tiers. Rules: O-1 … O-9, F-68.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_hosting::{Leader, OffsetLookup, Partition, reads};
+use strandline_hosting::{Leader, OffsetLookup, Partition, PartitionError, reads};
 use strandline_replay::ReplayedPartition;
 use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource, TopicId};
@@ -17,6 +17,11 @@ use strandline_wire::messages::list_offsets_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
+
+/// How long a lookup is repeated during an outage of the bucket. kafka-go never retries a lookup by
+/// time, and sarama only once.
+const OUTAGE_RETRY_TIME: Duration = Duration::from_secs(2);
+const OUTAGE_RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 enum Found {
     Hosted(Arc<Partition>),
@@ -195,10 +200,11 @@ async fn lookup(
             _ => ErrorCode::OffsetNotAvailable,
         });
     }
-    let result = reads::list_offset(partition, &context.broker.io, wanted, isolation);
-    let result = context.broker.clock.timeout(timeout, result).await;
-    let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
-    found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))
+    let attempt = || async {
+        let found = reads::list_offset(partition, &context.broker.io, wanted, isolation).await;
+        found.map_err(|error| partition.unless_deleted(error))
+    };
+    with_retries(context, timeout, attempt).await
 }
 
 async fn lookup_replayed(
@@ -209,8 +215,30 @@ async fn lookup_replayed(
     timeout: Duration,
 ) -> Result<OffsetLookup, ErrorCode> {
     let wanted = timestamp(requested, context.version())?;
-    let result = Box::pin(partition.list_offset(requested.current_leader_epoch, wanted, isolation));
-    let result = context.broker.clock.timeout(timeout, result).await;
+    let epoch = requested.current_leader_epoch;
+    let attempt = || Box::pin(partition.list_offset(epoch, wanted, isolation));
+    with_retries(context, timeout, attempt).await
+}
+
+/// Runs a lookup within its timeout, and repeats it during a short outage of the bucket.
+async fn with_retries<F: Future<Output = Result<OffsetLookup, PartitionError>>>(
+    context: &RequestContext,
+    timeout: Duration,
+    attempt: impl Fn() -> F,
+) -> Result<OffsetLookup, ErrorCode> {
+    let clock = &context.broker.clock;
+    let until = clock.after(OUTAGE_RETRY_TIME);
+    let attempts = async {
+        loop {
+            match attempt().await {
+                Err(PartitionError::BucketOutage) if clock.instant() < until => {
+                    clock.sleep(OUTAGE_RETRY_PAUSE).await;
+                }
+                found => return found,
+            }
+        }
+    };
+    let result = clock.timeout(timeout, attempts).await;
     let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
     found.map_err(error_codes::for_partition)
 }

@@ -88,7 +88,7 @@ async fn end_offset(
             .broker
             .clock
             .timeout(timeout, Box::pin(partition.view(Offset::MAX)));
-        let view = view.await.map_err(|_| PartitionError::Storage)??;
+        let view = view.await.map_err(|_| PartitionError::BucketOutage)??;
         view.check_epoch(requested.current_leader_epoch)?;
         let end = view.end_of_epoch(requested.leader_epoch);
         return Ok((end.epoch, end.end_offset));

@@ -142,6 +142,12 @@ impl Chain {
         .await
     }
 
+    /// Returns `true` if the bucket has failed its check for another reason than an outage.
+    pub(crate) fn has_failed_check(&self) -> bool {
+        let tier = self.0.tier.as_ref();
+        tier.is_some_and(|tier| tier.has_failed_check())
+    }
+
     /// Returns the chain if it is open.
     pub fn get(&self) -> Option<Arc<RemotePartition>> {
         self.0.opened.load_full()

@@ -30,7 +30,10 @@ pub enum PartitionError {
     /// A follower asks for records that are no longer on the leader's disk (S-30).
     #[error("the records are not on the leader's disk")]
     NotLocal,
-    /// A disk or the bucket failed.
+    /// The bucket is slow, throttles or fails, and can recover by itself (F-68).
+    #[error("the bucket is unavailable at the moment")]
+    BucketOutage,
+    /// A disk failed, or the bucket denies access or has damaged objects.
     #[error("a disk or the bucket failed")]
     Storage,
     /// The records are damaged.

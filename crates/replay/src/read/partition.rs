@@ -64,6 +64,21 @@ struct Loaded {
     cut: u64,
 }
 
+impl Loaded {
+    /// Returns `true` if the view stays in use when an outage prevents its refresh. Consumers that
+    /// reconnect need its first and last offset (F-68).
+    fn outlasts_outage(&self, newest_cut: u64, now: Instant) -> bool {
+        let is_recent = now.saturating_duration_since(self.refreshed) < MAX_COMPACTED_AGE;
+        let is_usable = |view: &Arc<View>| is_recent || !is_compacted(view);
+        self.cut == newest_cut && self.view.as_ref().is_ok_and(is_usable)
+    }
+}
+
+fn is_compacted(view: &View) -> bool {
+    let chain = view.chain.as_ref();
+    chain.is_some_and(|chain| chain.view().manifest().cleaned_end() > 0)
+}
+
 /// What a reader must do first.
 enum Step {
     Use(Result<Arc<View>, PartitionError>),
@@ -104,8 +119,11 @@ impl ReplayedPartition {
         match (self.next_step(offset), Arc::clone(self)) {
             (Step::Use(view), _) => view,
             (Step::Load { must_refresh }, own) => {
-                self.detached(async move { own.load(&mut loader, must_refresh).await })
-                    .await
+                let load = async move {
+                    let view = own.load(&mut loader, must_refresh).await;
+                    view.or_else(|error| own.view_during_outage(error))
+                };
+                self.detached(load).await
             }
         }
     }
@@ -184,11 +202,7 @@ impl ReplayedPartition {
             false => Duration::MAX,
         };
         let mut paced = MANIFEST_PACE.saturating_mul(self.open.load(Ordering::Relaxed));
-        if view
-            .chain
-            .as_ref()
-            .is_some_and(|chain| chain.view().manifest().cleaned_end() > 0)
-        {
+        if is_compacted(view) {
             paced = paced.min(MAX_COMPACTED_AGE);
         }
         let must_refresh =
@@ -220,6 +234,13 @@ impl ReplayedPartition {
             let view = result.map(Arc::new).map_err(|error| self.report(&error));
             let mut loaded = self.loaded.lock();
             let at = self.follower.clock.instant();
+            if matches!(view, Err(PartitionError::BucketOutage))
+                && let Some(previous) = loaded.as_mut()
+                && previous.outlasts_outage(snapshot.cut.number, at)
+            {
+                previous.at = at;
+                return view;
+            }
             let refreshed = loaded
                 .as_ref()
                 .filter(|_| !must_refresh)
@@ -232,6 +253,14 @@ impl ReplayedPartition {
                 cut: snapshot.cut.number,
             });
             return view;
+        }
+    }
+
+    /// Returns the view that a failed load has left in use.
+    fn view_during_outage(&self, error: PartitionError) -> Result<Arc<View>, PartitionError> {
+        match &*self.loaded.lock() {
+            Some(loaded) if error == PartitionError::BucketOutage => loaded.view.clone(),
+            _ => Err(error),
         }
     }
 
@@ -256,6 +285,9 @@ impl ReplayedPartition {
         if let Some(suppressed) = LINES.pass(self.follower.clock.monotonic_ms()) {
             tracing::warn!(partition = %self.id, %error, suppressed, "cannot read a partition from the bucket: its consumers retry. If the store is available, run 'strandline verify'");
         }
-        PartitionError::Storage
+        match error.is_outage() {
+            true => PartitionError::BucketOutage,
+            false => PartitionError::Storage,
+        }
     }
 }

@@ -45,23 +45,22 @@ async fn list_aborted_of(
         }
         Err(error) => Some(Err(error)),
     };
-    let no_records = match listed {
+    let bytes = read.bytes;
+    match listed {
         Some(Ok(aborted)) => {
             read.aborted = aborted;
             return 0;
         }
-        Some(Err(error)) => PartitionRead::from_error(error),
+        Some(Err(error)) => read.fail(error),
         // The aborted transactions are still loading from the bucket. Return no records and no
         // error, as for a slow remote read (F-60).
-        None => PartitionRead {
-            visible: read.visible,
-            ..PartitionRead::nothing()
-        },
-    };
-    let bytes = read.bytes;
-    *read = PartitionRead {
-        topic: read.topic.take(),
-        ..no_records
-    };
+        None => {
+            *read = PartitionRead {
+                visible: read.visible,
+                topic: read.topic.take(),
+                ..PartitionRead::nothing()
+            };
+        }
+    }
     bytes
 }

@@ -1,4 +1,6 @@
-//! Serves a consumer's fetch, within its quotas. Rules: F-6, F-8, F-25, F-46.
+//! Serves a consumer's fetch, within its quotas. Rules: F-6, F-8, F-25, F-46, F-68.
+
+use std::time::{Duration, Instant};
 
 use strandline_fetch_session::Interest;
 use strandline_hosting::Leader;
@@ -14,6 +16,9 @@ use crate::api::records::fetch::plan::{Plan, plan};
 use crate::api::records::fetch::polled::Polled;
 use crate::api::records::fetch::{replayed, reply};
 use crate::security::quotas::Meter;
+
+/// The least duration of a fetch that an outage leaves empty. Clients repeat such a fetch at once.
+const OUTAGE_WAIT: Duration = Duration::from_millis(500);
 
 /// One fetch of a consumer.
 pub(super) struct ConsumerFetch<'a> {
@@ -32,17 +37,24 @@ impl ConsumerFetch<'_> {
         self.redirect(&mut polled.wanted);
         self.apply_quotas(&polled.wanted);
         let limits = &self.limits;
+        let clock = &context.broker.clock;
+        let began = clock.instant();
         if let Some(replay) = context.broker.replay() {
             // The box keeps this state out of an ordinary broker's fetches.
             let pass = Box::pin(replayed::poll(context, replay, &polled.wanted, limits)).await;
+            if is_emptied_by_outage(&pass) {
+                self.pause(began).await;
+            }
             return self.respond(&polled, pass);
         }
-        let clock = &context.broker.clock;
-        let deadline = clock.after(limits.max_wait);
+        let deadline = began + limits.max_wait;
         loop {
             polled.subscribe(|_| Interest::Committed);
             let pass = pass::read(context, &polled.wanted, limits).await;
             if pass.is_enough(limits) || polled.has_nothing() || clock.instant() >= deadline {
+                if is_emptied_by_outage(&pass) {
+                    self.pause(began).await;
+                }
                 return self.respond(&polled, pass);
             }
             // This releases the memory for other requests while the fetch waits.
@@ -51,6 +63,13 @@ impl ConsumerFetch<'_> {
             polled.refresh(context, limits, outcomes);
             self.redirect(&mut polled.wanted);
         }
+    }
+
+    /// Holds the response until the fetch has taken [`OUTAGE_WAIT`].
+    async fn pause(&self, began: Instant) {
+        let clock = &self.context.broker.clock;
+        let rest = OUTAGE_WAIT.saturating_sub(clock.since(began));
+        clock.sleep(rest).await;
     }
 
     /// Chooses the followers in the consumer's rack that should serve it (F-25).
@@ -114,4 +133,8 @@ impl ConsumerFetch<'_> {
         context.broker.zones.count_consumed(self.rack, pass.bytes);
         reply::build(context, session, &self.limits, pass)
     }
+}
+
+fn is_emptied_by_outage(pass: &Pass<'_>) -> bool {
+    pass.bytes == 0 && pass.entries.iter().any(|entry| entry.result.has_outage)
 }

@@ -51,6 +51,8 @@ impl RequestedPartition {
 pub(super) struct PartitionRead {
     pub(super) visible: Option<Visible>,
     pub(super) code: ErrorCode,
+    /// An outage of the bucket has left the partition without records (F-68).
+    pub(super) has_outage: bool,
     pub(super) diverging: Option<EpochEnd>,
     pub(super) read_replica: Option<BrokerId>,
     pub(super) parts: Vec<Part>,
@@ -77,6 +79,7 @@ impl PartitionRead {
         Self {
             visible: None,
             code: ErrorCode::None,
+            has_outage: false,
             diverging: None,
             read_replica: None,
             parts: Vec::new(),
@@ -99,7 +102,24 @@ impl PartitionRead {
     }
 
     pub(super) fn from_error(error: PartitionError) -> Self {
-        Self::error(error_codes::for_partition(error))
+        match error {
+            // F-68: some clients pass every error of a fetch to the application.
+            PartitionError::BucketOutage => Self {
+                has_outage: true,
+                ..Self::nothing()
+            },
+            _ => Self::error(error_codes::for_partition(error)),
+        }
+    }
+
+    /// Drops the records after a failed read. An outage leaves the offsets in the response (F-65).
+    pub(super) fn fail(&mut self, error: PartitionError) {
+        let failed = Self::from_error(error);
+        *self = Self {
+            visible: self.visible.filter(|_| failed.has_outage),
+            topic: self.topic.take(),
+            ..failed
+        };
     }
 
     pub(super) fn empty(visible: Visible) -> Self {

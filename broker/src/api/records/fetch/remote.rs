@@ -109,7 +109,7 @@ pub(super) async fn read_remote(
             }
             Ok(Some((data, memory))) => add_records(&mut entry.result, data, memory),
             Ok(None) => {}
-            Err(error) => entry.result = PartitionRead::from_error(error),
+            Err(error) => entry.result.fail(error),
         }
     }
     round

@@ -201,12 +201,7 @@ impl Job<'_> {
             Ok(None) => {
                 broker.warn_slow_bucket(&partition.id, broker.config.remote_fetch_max_wait())
             }
-            Err(error) => {
-                entry.result = PartitionRead {
-                    topic: entry.result.topic.take(),
-                    ..PartitionRead::from_error(error)
-                }
-            }
+            Err(error) => entry.result.fail(error),
         }
     }
 

@@ -19,6 +19,16 @@ use crate::error_codes;
 
 use crate::share::run::Run;
 
+/// The result of a read that has not failed.
+#[derive(Debug)]
+pub(crate) enum SingleResult {
+    Records(Run),
+    /// The caller should try again soon.
+    NotReady,
+    /// The bucket is unavailable, so the caller should wait longer (F-68).
+    Outage,
+}
+
 /// A read that has not started.
 #[derive(Debug)]
 pub(crate) struct SingleRead {
@@ -78,17 +88,17 @@ impl SingleRead {
         meter.remote_wait()
     }
 
-    /// Returns `None` if the caller must try again later.
-    pub(crate) async fn run(self, context: &RequestContext) -> Result<Option<Run>, ErrorCode> {
+    pub(crate) async fn run(self, context: &RequestContext) -> Result<SingleResult, ErrorCode> {
         let is_remote = self.is_remote();
         let mut pass = pass::read(context, &self.wanted, &self.limits).await;
         let Some(read) = pass.entries.pop().map(|entry| entry.result) else {
-            return Ok(None);
+            return Ok(SingleResult::NotReady);
         };
         match read.code {
             ErrorCode::None if read.bytes > 0 => {}
+            ErrorCode::None if read.has_outage => return Ok(SingleResult::Outage),
             // The next attempt starts at the new log start offset.
-            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(None),
+            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(SingleResult::NotReady),
             code => return Err(code),
         }
         let has_files = read.parts.iter().any(|part| matches!(part, Part::File(_)));
@@ -104,6 +114,7 @@ impl SingleRead {
                 .map_err(|_| ErrorCode::NotLeaderOrFollower)?,
             false => divide(),
         };
-        run.map(Some).map_err(error_codes::for_partition)
+        run.map(SingleResult::Records)
+            .map_err(error_codes::for_partition)
     }
 }

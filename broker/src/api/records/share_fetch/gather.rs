@@ -9,7 +9,7 @@ use strandline_share::{PartitionId, SessionView, StateError};
 use strandline_types::{Offset, millis_or_zero};
 use strandline_wire::ErrorCode;
 
-use crate::api::records::fetch::single::SingleRead;
+use crate::api::records::fetch::single::{SingleRead, SingleResult};
 use crate::api::records::share_fetch::reservations::Reservations;
 use crate::api::records::share_member::ShareMember;
 use crate::error_codes::{self, Failure};
@@ -20,6 +20,8 @@ use crate::share::task;
 const STEP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a read without a result.
 const READ_RETRY: Duration = Duration::from_millis(20);
+/// The pause after a read that has met an outage of the bucket (F-68).
+const OUTAGE_RETRY: Duration = Duration::from_millis(500);
 
 /// Fills `reservations`, and returns the partitions that have failed.
 pub(super) async fn gather(
@@ -187,10 +189,18 @@ impl Gather<'_> {
                     continue;
                 }
                 // The box keeps the state of a read out of the fetches that need none.
-                let Some(run) = Box::pin(read.run(context)).await?.map(Arc::new) else {
-                    self.is_bucket_slow |= is_remote;
-                    self.retry_in(READ_RETRY);
-                    break;
+                let run = match Box::pin(read.run(context)).await? {
+                    SingleResult::Records(run) => Arc::new(run),
+                    SingleResult::NotReady => {
+                        self.is_bucket_slow |= is_remote;
+                        self.retry_in(READ_RETRY);
+                        break;
+                    }
+                    SingleResult::Outage => {
+                        self.is_bucket_slow |= clock.instant() >= self.load_deadline;
+                        self.retry_in(OUTAGE_RETRY);
+                        break;
+                    }
                 };
                 queue.buffer.lock().keep(&run, clock.monotonic_ms());
                 run
