@@ -139,6 +139,14 @@ def test_a_committed_offset_goes_back_no_further_than_the_cut():
     assert [rules(consumers.judge_offset(ledger, work, PLACE, at, 0)) for at in (1, 0)] == [[], ["offset_lost"]]
 
 
+@pytest.mark.parametrize(("topic_days", "offset_days"), [(2, 7), (90, 90), (NEVER, 400)])
+def test_an_offset_lasts_as_long_as_its_records(topic_days, offset_days):
+    ledger, work = written("abc", retention_s=topic_days * DAY), consumers.Consumption("readers")
+    work.commits[PLACE].append(consumers.Commit(1, 10, 0, 11))
+    found = [rules(consumers.judge_offset(ledger, work, PLACE, -1, days * DAY)) for days in (offset_days - 1, offset_days)]
+    assert found == [["offset_lost"], []]
+
+
 def test_expired_and_erased_values_leave_the_bucket():
     def judged(ledger, number, days):
         return rules(space.judge_bucket(ledger, {"object": {number}}, days * DAY))

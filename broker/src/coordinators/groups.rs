@@ -18,7 +18,9 @@ use strandline_group_coordinator::{
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
 use strandline_metadata::Image;
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TopicId, TopicName};
+use strandline_types::{
+    BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TopicId, TopicName, size_or_zero,
+};
 
 use crate::cluster::client_metadata::ClientMetadata;
 use crate::coordinators::groups::cluster::ClusterView;
@@ -27,6 +29,10 @@ use crate::coordinators::shards::{Shards, coordinator_of};
 use crate::share::states::ShareStates;
 
 type Shard = Runtime<GroupShard>;
+
+/// The memory of all offsets in the cluster that stay beyond `offsets.retention.minutes` (G-63). Each
+/// shard has an equal share, so that a failover or a small broker removes none.
+const EXTENDED_OFFSETS_BYTES: usize = 128 << 20;
 
 /// The group coordinators of this broker: one for each partition of `__consumer_offsets` that it
 /// leads.
@@ -56,7 +62,7 @@ impl GroupCoordinators {
         Self {
             node_id,
             config,
-            cluster: ArcSwap::from_pointee(ClusterView::new(metadata.image(), live)),
+            cluster: ArcSwap::from_pointee(ClusterView::new(metadata.clone(), live)),
             context,
             applied: ArcSwap::new(metadata.image()),
             metadata,
@@ -85,10 +91,14 @@ impl GroupCoordinators {
         };
         let index = partition.id.partition;
         let states = Arc::clone(&self.share_states);
+        let config = GroupConfig {
+            extended_offsets_bytes: EXTENDED_OFFSETS_BYTES / size_or_zero(partition_count).max(1),
+            ..self.config.clone()
+        };
         self.shards.elected(index, partition_count, || {
             Shard::start(
                 Arc::clone(partition),
-                GroupShard::new(self.config.clone(), Box::new(random_uuid)),
+                GroupShard::new(config, Box::new(random_uuid)),
                 self.context.clone(),
                 Box::new(move |shard, action| state_actions::start(shard, &states, action)),
                 load::load,

@@ -22,6 +22,7 @@ mod ends;
 mod expected;
 mod file_reads;
 mod history;
+mod idle_groups;
 mod idle_partitions;
 mod in_sync_replicas;
 mod invariants;

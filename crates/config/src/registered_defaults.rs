@@ -5,6 +5,11 @@ use crate::broker::names::{broker_setting, broker_settings};
 use crate::def::{DefaultValue, Setting};
 use crate::safest;
 
+const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
+/// A broker registers this name if it has no value for that setting. Release 0.5.0 ignores the name, and
+/// needs the default as the setting's registered value.
+const DEFAULT_OFFSETS_RETENTION: &str = "offsets.retention.minutes.is.default";
+
 impl BrokerConfig {
     /// Returns the static values that the broker registers in the metadata.
     pub fn own_defaults(&self) -> Vec<(String, String)> {
@@ -19,7 +24,10 @@ impl BrokerConfig {
             (setting.name.to_owned(), value)
         };
         let registered = broker_settings().filter(|setting| safest::is_registered(setting));
-        registered.map(own).collect()
+        let marker = self
+            .has_default_offsets_retention()
+            .then(|| (DEFAULT_OFFSETS_RETENTION.to_owned(), true.to_string()));
+        registered.map(own).chain(marker).collect()
     }
 
     /// Returns the longest `strandline.undo.window.ms` of all brokers.
@@ -30,8 +38,22 @@ impl BrokerConfig {
     /// Returns the longest `offsets.retention.minutes` of all brokers, in ms.
     pub fn offsets_retention_ms(&self) -> i64 {
         let own = self.settings.offsets_retention_minutes.into();
-        self.safest_number("offsets.retention.minutes", own)
+        self.safest_number(OFFSETS_RETENTION, own)
             .saturating_mul(60_000)
+    }
+
+    /// Returns `true` if offsets last as long as their records (G-63). In a new cluster, that ends only
+    /// once every broker has `offsets.retention.minutes`.
+    pub fn extends_offsets(&self) -> bool {
+        let dynamic = &self.layers.dynamic;
+        let registered = &dynamic.broker_defaults;
+        dynamic.has_third_defaults
+            && (self.has_default_offsets_retention()
+                || registered.contains_key(DEFAULT_OFFSETS_RETENTION))
+    }
+
+    fn has_default_offsets_retention(&self) -> bool {
+        self.layers.value(OFFSETS_RETENTION).is_none()
     }
 
     fn safest_number(&self, name: &str, own: i64) -> i64 {

@@ -46,6 +46,11 @@ pub trait Cluster: fmt::Debug + Send + Sync {
     fn offsets_retention_ms(&self) -> i64 {
         0
     }
+    /// Returns how long a topic keeps its records in ms, or `i64::MAX` for no limit. Returns `None`
+    /// if its offsets stay only for `offsets.retention.minutes` (G-63).
+    fn record_retention_ms(&self, _topic: &str) -> Option<i64> {
+        None
+    }
 }
 
 /// The settings of a share group's membership. All are in ms.

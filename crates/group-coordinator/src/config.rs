@@ -1,6 +1,6 @@
 //! The settings of the group coordinator.
 //!
-//! Rules: G-4, G-5, G-60.
+//! Rules: G-4, G-5, G-60, G-63.
 
 use crate::consumer::Assignor;
 
@@ -21,6 +21,8 @@ pub struct GroupConfig {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval_ms: i64,
+    /// The memory of the shard's offsets that stay beyond `offsets.retention.minutes` (G-63).
+    pub extended_offsets_bytes: usize,
     /// Timeout of a member's first join (G-4). Kafka has no setting for it.
     pub new_member_join_timeout_ms: i64,
     /// `group.consumer.max.size`.
@@ -47,6 +49,7 @@ impl Default for GroupConfig {
             offset_metadata_max_bytes: 4_096,
             offsets_retention_ms: 10_080 * 60_000,
             offsets_retention_check_interval_ms: 600_000,
+            extended_offsets_bytes: usize::MAX,
             new_member_join_timeout_ms: 300_000,
             consumer_max_size: usize::MAX,
             assignors: vec![Assignor::Uniform, Assignor::Range],

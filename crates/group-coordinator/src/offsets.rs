@@ -4,6 +4,7 @@
 
 mod commit;
 mod expire;
+mod expiry_log;
 mod resolver;
 
 use std::collections::BTreeMap;
@@ -15,7 +16,8 @@ use strandline_types::ProducerId;
 use crate::records::{CommittedOffset, RecordKey};
 
 pub(crate) use commit::{CommitPlan, plan, record, validate, validate_transactional};
-pub(crate) use expire::expired;
+pub(crate) use expire::{ExpiryScan, Overdue, apply_limit};
+pub(crate) use expiry_log::{ExpiryCause, ExpiryLog};
 pub(crate) use resolver::{Move, OffsetResolver};
 
 /// The offset state of one partition.

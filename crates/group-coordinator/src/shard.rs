@@ -28,6 +28,7 @@ use crate::error::GroupError;
 use crate::group::{Group, Groups, Protocol, get_or_insert};
 use crate::history;
 use crate::load::Loader;
+use crate::offsets::ExpiryLog;
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::Reply;
@@ -66,6 +67,7 @@ pub struct GroupShard {
     deleted_while_loading: BTreeSet<String>,
     /// The stamp of the latest rewind for which members were fenced (H-10).
     seen_rewind: i64,
+    expiry_log: ExpiryLog,
 }
 
 impl fmt::Debug for GroupShard {
@@ -97,6 +99,7 @@ impl GroupShard {
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
             seen_rewind: 0,
+            expiry_log: ExpiryLog::default(),
         }
     }
 

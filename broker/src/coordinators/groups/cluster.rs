@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use strandline_config::LiveConfig;
 use strandline_group_coordinator::{Cluster, ShareTiming, Timing};
+use strandline_hosting::topic_config;
 use strandline_metadata::{ConfigResource, Image, ImageChanges};
 use strandline_types::{Offset, ResourceType, TopicId};
+
+use crate::cluster::client_metadata::ClientMetadata;
 
 #[derive(Debug)]
 pub(crate) struct ClusterView {
@@ -15,15 +18,18 @@ pub(crate) struct ClusterView {
     /// Whether the topics that a principal may describe can depend on its address.
     pub(crate) has_acls_for_hosts: bool,
     config: Arc<LiveConfig>,
+    metadata: ClientMetadata,
 }
 
 impl ClusterView {
-    pub(super) fn new(image: Arc<Image>, config: Arc<LiveConfig>) -> Self {
+    pub(super) fn new(metadata: ClientMetadata, config: Arc<LiveConfig>) -> Self {
+        let image = metadata.image();
         Self {
             names_version: image.offset(),
             has_acls_for_hosts: has_acls_for_hosts(&image),
             image,
             config,
+            metadata,
         }
     }
 
@@ -42,6 +48,7 @@ impl ClusterView {
             },
             image,
             config: Arc::clone(&self.config),
+            metadata: self.metadata.clone(),
         }
     }
 }
@@ -103,6 +110,28 @@ impl Cluster for ClusterView {
 
     fn offsets_retention_ms(&self) -> i64 {
         self.config.get().offsets_retention_ms()
+    }
+
+    fn record_retention_ms(&self, name: &str) -> Option<i64> {
+        let config = Some(self.config.get()).filter(|config| config.extends_offsets())?;
+        // A shard without requests keeps an old view, and the retention may have been raised since.
+        // The old view still knows a topic whose deletion has not reached the shard.
+        let newest = self.metadata.image();
+        let (image, topic) = [&newest, &self.image]
+            .into_iter()
+            .find_map(|image| Some((image, image.topics().by_name(name)?)))?;
+        let own = image.configs().topic(name);
+        if self.metadata.replay.is_some()
+            && !own.is_some_and(|own| own.contains_key("retention.ms"))
+        {
+            // A replay broker does not know the defaults of its source.
+            return Some(i64::MAX);
+        }
+        let current = topic_config(image, topic.name(), &config).retention();
+        // H-13: the records that a lowered retention hides can come back.
+        let hold = image.undo().hold(topic.id());
+        let longest = hold.map_or(current, |hold| current.longest(hold.record.previous));
+        Some(if longest.ms < 0 { i64::MAX } else { longest.ms })
     }
 
     fn share_timing(&self, group_id: &str) -> ShareTiming {

@@ -40,13 +40,17 @@ pub(super) async fn create(world: &World, name: m::TopicName) {
 }
 
 pub(super) async fn commit(world: &World, offset: i64) -> i16 {
+    commit_as(world, GROUP, offset).await
+}
+
+pub(super) async fn commit_as(world: &World, group: &'static str, offset: i64) -> i16 {
     let partition = m::offset_commit_request::OffsetCommitRequestPartition::default()
         .with_committed_offset(offset);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(wire_name())
         .with_partitions(vec![partition]);
     let request = m::OffsetCommitRequest::default()
-        .with_group_id(StrBytes::from_static_str(GROUP).into())
+        .with_group_id(StrBytes::from_static_str(group).into())
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
     let response: m::OffsetCommitResponse = world.call(8, &request).await;

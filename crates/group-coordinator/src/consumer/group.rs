@@ -46,7 +46,7 @@ pub(crate) struct ConsumerGroup {
     pub(super) checked_version: Option<i64>,
     /// When the assignor last ran, in monotonic time.
     pub(super) assigned_at_ms: Option<i64>,
-    /// When this coordinator saw the last member leave, in wall-clock time.
+    /// When the last member left, in wall-clock time. It is earlier if release 0.5.0 stored the group.
     pub(crate) empty_since_ms: Option<i64>,
     /// True while the tombstones of the group are being written.
     pub(crate) is_dead: bool,
@@ -165,6 +165,8 @@ impl ConsumerGroup {
             self.topics_hash = 0;
             self.assigned_at_ms = None;
             self.empty_since_ms = Some(context.now_ms);
+            // The record of the target keeps this time for the next coordinator.
+            self.target.stamp = context.now_ms;
             self.changed.insert(ConsumerKey::TargetEpoch);
         }
     }

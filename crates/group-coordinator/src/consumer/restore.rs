@@ -71,6 +71,7 @@ impl StoredGroup {
         for member in self.take_members() {
             repaired.extend(restore_member(&mut group, member));
         }
+        group.empty_since_ms = group.members.is_empty().then_some(group.target.stamp);
         for (regex, (_, matches)) in self.matches {
             if !regex.is_empty() && group.uses_regex(&regex) {
                 // The version may be from another history of the metadata, so match again.

@@ -1,7 +1,13 @@
 //! Finds the committed offsets whose retention has expired.
 //!
-//! Rules: G-60, X-18.
+//! Every offset stays for `offsets.retention.minutes`. In a new cluster, it is then *extended* to the
+//! retention of its topic. Only extended offsets count towards the limit on memory, so no number of
+//! groups shortens the first period.
+//!
+//! Rules: G-60, G-63, X-18.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::cluster::Cluster;
@@ -10,60 +16,172 @@ use crate::offsets::OffsetResolver;
 use crate::query::{FetchedOffset, GroupState};
 use crate::records::CommittedOffset;
 
-/// Returns the partitions whose offsets have expired. No offset expires while a classic group
-/// rebalances, or while a commit for its partition is in flight or pending in a transaction.
-pub(crate) fn expired(
-    group: &Group,
-    cluster: &dyn Cluster,
+/// No offset is extended beyond 400 days.
+const MAX_EXTENDED_MS: i64 = 400 * 86_400_000;
+/// The measured memory of a group, of each of its topics, and of each offset, without their texts.
+const GROUP_BYTES: usize = 1_500;
+const TOPIC_BYTES: usize = 1_500;
+const OFFSET_BYTES: usize = 270;
+
+/// The offsets of one group that have passed `offsets.retention.minutes`.
+#[derive(Debug, Default)]
+pub(crate) struct Overdue {
+    /// The partitions whose offsets must be removed.
+    pub(crate) expired: Vec<(Arc<str>, i32)>,
+    /// Whether some of them are removed only because of the limit.
+    pub(crate) is_over_limit: bool,
+    extended: Vec<(Arc<str>, i32)>,
+    extended_bytes: usize,
+    /// The last use of any extended offset.
+    idle_since_ms: i64,
+}
+
+/// One scan for expired offsets.
+#[derive(Debug)]
+pub(crate) struct ExpiryScan<'a> {
+    cluster: &'a dyn Cluster,
     retention_ms: i64,
     now_ms: i64,
-) -> Vec<(Arc<str>, i32)> {
-    // For an Empty group of consumers, retention starts when the group became empty.
-    let (since_ms, has_known_topics) = match &group.protocol {
+    /// The results of [`Cluster::record_retention_ms`].
+    of_topics: BTreeMap<Arc<str>, Option<i64>>,
+}
+
+/// How a group uses its offsets.
+#[derive(Debug, Clone, Copy)]
+struct Usage {
+    /// When the last member left.
+    empty_since_ms: Option<i64>,
+    has_known_topics: bool,
+}
+
+impl<'a> ExpiryScan<'a> {
+    /// `retention_ms` is `offsets.retention.minutes`.
+    pub(crate) fn new(cluster: &'a dyn Cluster, retention_ms: i64, now_ms: i64) -> Self {
+        Self {
+            cluster,
+            retention_ms,
+            now_ms,
+            of_topics: BTreeMap::new(),
+        }
+    }
+
+    /// No offset is overdue while a classic group rebalances, or while a commit for its partition is
+    /// in flight or pending in a transaction.
+    pub(crate) fn overdue(&mut self, group: &Group) -> Overdue {
+        let mut found = Overdue::default();
+        let Some(usage) = usage(group) else {
+            return found;
+        };
+        for (topic, partition, offset) in group.offsets.committed() {
+            let is_in_use = || {
+                OffsetResolver::is_parked(topic)
+                    || usage.has_known_topics && group.is_subscribed_to(topic)
+                    || group.offsets.has_pending_commit(topic, partition)
+            };
+            if !self.has_passed_retention(group, usage, offset) || is_in_use() {
+                continue;
+            }
+            let imported_ms = (offset.leader_epoch == FetchedOffset::COPIED_EPOCH)
+                .then(|| self.cluster.imported_until_ms(topic))
+                .flatten();
+            if imported_ms.is_some_and(|until_ms| !self.has_passed(until_ms, self.retention_ms)) {
+                continue;
+            }
+            let later_ms = usage.empty_since_ms.max(imported_ms).unwrap_or(i64::MIN);
+            let used_ms = offset.commit_timestamp_ms.max(later_ms);
+            // The retention that a client has asked for is final (G-54).
+            if offset.expire_timestamp_ms.is_none() && self.is_extended(topic, used_ms) {
+                found.extend(group, topic, partition, offset);
+                found.idle_since_ms = found.idle_since_ms.max(used_ms);
+            } else {
+                found.expired.push((Arc::clone(topic), partition));
+            }
+        }
+        found
+    }
+
+    fn has_passed_retention(&self, group: &Group, usage: Usage, offset: &CommittedOffset) -> bool {
+        if let Some(expire_timestamp_ms) = offset.expire_timestamp_ms {
+            return self.now_ms >= expire_timestamp_ms;
+        }
+        let since_ms = match (&group.protocol, usage.empty_since_ms) {
+            (Protocol::Classic(_), Some(since_ms)) => since_ms,
+            (_, since_ms) => offset.commit_timestamp_ms.max(since_ms.unwrap_or(i64::MIN)),
+        };
+        self.has_passed(since_ms, self.retention_ms)
+    }
+
+    fn is_extended(&mut self, topic: &Arc<str>, used_ms: i64) -> bool {
+        let cluster = self.cluster;
+        let of_topic = *self
+            .of_topics
+            .entry(Arc::clone(topic))
+            .or_insert_with(|| cluster.record_retention_ms(topic));
+        of_topic.is_some_and(|of_topic| {
+            let extended_ms = of_topic.min(MAX_EXTENDED_MS).max(self.retention_ms);
+            !self.has_passed(used_ms, extended_ms)
+        })
+    }
+
+    fn has_passed(&self, since_ms: i64, duration_ms: i64) -> bool {
+        self.now_ms.saturating_sub(since_ms) >= duration_ms
+    }
+}
+
+impl Overdue {
+    /// Adds an extended offset. The offsets of a topic must follow each other.
+    fn extend(
+        &mut self,
+        group: &Group,
+        topic: &Arc<str>,
+        partition: i32,
+        offset: &CommittedOffset,
+    ) {
+        let previous = self.extended.last().map(|(name, _)| name);
+        if previous.is_none() {
+            self.extended_bytes += GROUP_BYTES + group.id.len();
+        }
+        if previous != Some(topic) {
+            self.extended_bytes += TOPIC_BYTES + topic.len();
+        }
+        self.extended_bytes += OFFSET_BYTES + offset.metadata.len();
+        self.extended.push((Arc::clone(topic), partition));
+    }
+}
+
+/// Lets the extended offsets of the longest-idle groups expire, until the others fit into `max_bytes`.
+pub(crate) fn apply_limit(groups: &mut [Overdue], max_bytes: usize) {
+    let extended = groups.iter_mut().filter(|group| !group.extended.is_empty());
+    let mut newest_first: Vec<_> = extended.collect();
+    newest_first.sort_by_key(|group| Reverse(group.idle_since_ms));
+    let mut bytes = 0_usize;
+    for group in newest_first {
+        // A job that reads thousands of partitions must not displace itself and all older groups.
+        bytes = bytes.saturating_add(group.extended_bytes.min(max_bytes.div_ceil(2)));
+        if bytes > max_bytes {
+            group.expired.append(&mut group.extended);
+            group.is_over_limit = true;
+        }
+    }
+}
+
+/// Returns `None` if no offset of the group may expire now.
+fn usage(group: &Group) -> Option<Usage> {
+    match &group.protocol {
         Protocol::Classic(group) => {
             let is_simple = group.protocol_type.is_none();
             let is_empty = group.state() == GroupState::Empty;
             let has_known_topics =
                 group.state() == GroupState::Stable && group.subscribed().is_some();
-            if !(is_simple || is_empty || has_known_topics) {
-                return Vec::new();
-            }
-            (
-                group.state_since_ms.filter(|_| is_empty && !is_simple),
+            (is_simple || is_empty || has_known_topics).then_some(Usage {
+                empty_since_ms: group.state_since_ms.filter(|_| is_empty && !is_simple),
                 has_known_topics,
-            )
+            })
         }
-        Protocol::Share(_) => return Vec::new(),
-        Protocol::Consumer(group) if group.is_dead => return Vec::new(),
-        Protocol::Consumer(group) => (
-            group.empty_since_ms.filter(|_| group.members.is_empty()),
-            true,
-        ),
-    };
-    let offsets = &group.offsets;
-    let is_expired = |offset: &CommittedOffset| match offset.expire_timestamp_ms {
-        Some(expire_timestamp_ms) => now_ms >= expire_timestamp_ms,
-        None => {
-            let since_ms = match (&group.protocol, since_ms) {
-                (Protocol::Classic(_), Some(since_ms)) => since_ms,
-                _ => offset.commit_timestamp_ms.max(since_ms.unwrap_or(i64::MIN)),
-            };
-            now_ms.saturating_sub(since_ms) >= retention_ms
-        }
-    };
-    let keys = offsets.committed().filter(|(topic, partition, offset)| {
-        let is_in_use =
-            OffsetResolver::is_parked(topic) || has_known_topics && group.is_subscribed_to(topic);
-        let is_recent_copy = || {
-            let until_ms = cluster.imported_until_ms(topic);
-            offset.leader_epoch == FetchedOffset::COPIED_EPOCH
-                && until_ms.is_some_and(|until_ms| now_ms.saturating_sub(until_ms) < retention_ms)
-        };
-        is_expired(offset)
-            && !is_in_use
-            && !is_recent_copy()
-            && !offsets.has_pending_commit(topic, *partition)
-    });
-    keys.map(|(topic, partition, _)| (Arc::clone(topic), partition))
-        .collect()
+        Protocol::Share(_) => None,
+        Protocol::Consumer(group) => (!group.is_dead).then_some(Usage {
+            empty_since_ms: group.empty_since_ms.filter(|_| group.members.is_empty()),
+            has_known_topics: true,
+        }),
+    }
 }

@@ -1,6 +1,6 @@
 //! Commits, deletions and expiry of offsets, and the deletion of groups.
 //!
-//! Rules: G-50…G-54, G-59…G-61.
+//! Rules: G-50…G-54, G-59…G-61, G-63, G-64.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,11 +10,14 @@ use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol, get_or_insert};
 use crate::history;
-use crate::offsets::{self, CommitPlan, OffsetResolver, tombstones};
+use crate::offsets::{
+    self, CommitPlan, ExpiryCause, ExpiryScan, OffsetResolver, Overdue, tombstones,
+};
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::{OffsetDeleteReply, PartitionErrors, Reply};
 use crate::request::{DeleteGroupRequest, OffsetCommitRequest, OffsetDeleteRequest, Request};
+use crate::share::ShareGroup;
 use crate::staged::{Change, Removal, StagedCommit};
 use crate::timers::TimerKey;
 use strandline_coordinator::{AppendError, Now, RequestId, tombstone_batches};
@@ -199,40 +202,72 @@ impl GroupShard {
         }
     }
 
-    /// Removes expired offsets (G-60). An Empty group is deleted together with its last offsets.
+    /// Removes expired offsets (G-60, G-63). An Empty group is deleted together with its last offsets.
     pub(super) fn expire_offsets(&mut self, now_ms: i64, effects: &mut Effects) {
         let interval_ms = self.config.offsets_retention_check_interval_ms;
         self.timers.set(TimerKey::OffsetExpiry, interval_ms);
-        let retention_ms = self
-            .config
-            .offsets_retention_ms
-            .max(self.cluster.offsets_retention_ms());
+        let overdue = self.find_overdue(now_ms, effects);
+        self.log_expiry(&overdue);
         let (groups, mut context) = self.split(now_ms, effects);
+        for (group, overdue) in groups.values_mut().zip(&overdue) {
+            remove_expired(group, &mut context, &overdue.expired);
+        }
+        groups.retain(|_, group| !group.is_vacant());
+    }
+
+    /// Returns one result for each group, in the order of the groups.
+    fn find_overdue(&mut self, now_ms: i64, effects: &mut Effects) -> Vec<Overdue> {
+        let (groups, mut context) = self.split(now_ms, effects);
+        let config = context.config;
+        let cluster = context.cluster;
+        let retention_ms = config
+            .offsets_retention_ms
+            .max(cluster.offsets_retention_ms());
+        let mut scan = ExpiryScan::new(cluster, retention_ms, now_ms);
+        let mut overdue = Vec::with_capacity(groups.len());
         for group in groups.values_mut() {
             group.awaits_expiry = false;
             if let Protocol::Share(share) = &mut group.protocol {
-                share.partitions.drop_purged(context.cluster);
-                if !share.is_stateless() {
-                    continue;
-                }
+                share.partitions.drop_purged(cluster);
             }
             history::move_offsets(group, &mut context);
-            let keys = offsets::expired(group, context.cluster, retention_ms, now_ms);
-            let is_last = keys.len() == group.offsets.keys().count();
-            let is_unused = group.state() == GroupState::Empty
-                && group.writer.is_idle()
-                && group
-                    .classic()
-                    .is_none_or(|classic| classic.pending.is_empty());
-            if is_last && is_unused {
-                stage_group_deletion(group, &mut context, None);
-                continue;
-            }
-            for keys in batches(group, &keys) {
-                remove_offsets(group, &mut context, keys, Removal::Expired);
-            }
+            overdue.push(scan.overdue(group));
         }
-        groups.retain(|_, group| !group.is_vacant());
+        offsets::apply_limit(&mut overdue, config.extended_offsets_bytes);
+        overdue
+    }
+
+    /// Names the groups that lose offsets (G-64).
+    fn log_expiry(&mut self, overdue: &[Overdue]) {
+        for cause in [ExpiryCause::Limit, ExpiryCause::Retention] {
+            let all = self.groups.keys().zip(overdue);
+            let affected = all.filter(|(_, overdue)| {
+                !overdue.expired.is_empty()
+                    && overdue.is_over_limit == (cause == ExpiryCause::Limit)
+            });
+            let groups: Vec<_> = affected
+                .map(|(id, overdue)| (&**id, &overdue.expired[..]))
+                .collect();
+            self.expiry_log.write(cause, &groups, self.timers.now_ms());
+        }
+    }
+}
+
+/// Removes these offsets, and with the last ones also a group that is not in use.
+fn remove_expired(group: &mut Group, context: &mut Context<'_>, keys: &[Key]) {
+    let is_last = keys.len() == group.offsets.keys().count();
+    let is_unused = group.state() == GroupState::Empty
+        && group.writer.is_idle()
+        && group.share().is_none_or(ShareGroup::is_stateless)
+        && group
+            .classic()
+            .is_none_or(|classic| classic.pending.is_empty());
+    if is_last && is_unused {
+        stage_group_deletion(group, context, None);
+        return;
+    }
+    for keys in batches(group, keys) {
+        remove_offsets(group, context, keys, Removal::Expired);
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct TestCluster {
     /// The stamp and the end of a rewind of all partitions of `T`.
     pub(crate) rewind: Option<(i64, i64)>,
     pub(crate) imported_until_ms: Option<i64>,
+    /// The retention in ms of the topics whose offsets are extended.
+    pub(crate) retentions: BTreeMap<String, i64>,
 }
 
 impl Cluster for TestCluster {
@@ -73,6 +75,10 @@ impl Cluster for TestCluster {
 
     fn imported_until_ms(&self, _: &str) -> Option<i64> {
         self.imported_until_ms
+    }
+
+    fn record_retention_ms(&self, topic: &str) -> Option<i64> {
+        self.retentions.get(topic).copied()
     }
 
     fn share_timing(&self, _: &str) -> ShareTiming {

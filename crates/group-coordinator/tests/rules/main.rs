@@ -6,6 +6,7 @@ mod cluster;
 mod commit;
 mod consumer_storage;
 mod consumers;
+mod extended_offsets;
 mod groups;
 mod harness;
 mod join;

@@ -132,6 +132,9 @@ def lower_retention(turn: Turn) -> None:
     resource, kind, name = ("", wire.BROKER, "log.retention.ms") if is_default else (one.name, wire.TOPIC, "retention.ms")
     turn.did(None if is_default else one, "undone" if is_undone else "final")
     start = turn.waits.until("request_fails", lambda: [turn.operator.client().offset(one.places[0], wire.EARLIEST)])[0]
+    for topic in turn.ledger.existing() if is_default else [one]:
+        if not (is_undone and topic.is_uploading):
+            topic.lowest_retention_s = LOWERED_S
     with turn.stage.metadata:
         turn.operator.alter(resource, {name: 1000 * LOWERED_S}, kind)
     turn.site.clock.leap(HOUR)

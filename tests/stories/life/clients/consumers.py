@@ -8,8 +8,9 @@ from checks import require
 from life.clients import reading
 from life.clients.protocol import GROUP, OUT_OF_RANGE, Coordinator, Refused
 from life.clients.worker import Shared, Worker
+from life.mix import DAY
 from life.oracle.consumers import Commit, Consumption, judge_delivery, judge_locks, judge_offset, was_deleted
-from life.oracle.facts import Content, Place, View
+from life.oracle.facts import NEVER, Content, Place, View
 from share_session import ACCEPT, GAP, REJECT, RELEASE, Ack, ShareSession
 
 ASKED_RECORDS = 20
@@ -44,6 +45,8 @@ class GroupConsumer(Consumer):
         if was_deleted(self.ledger, place, asked_at):
             return
         self.shared.journal.report(judge_offset(self.ledger, work, place, stored, time.time()))
+        if self.is_resting(place):
+            return
         position = self.consume(place, stored, asked_at)
         if was_deleted(self.ledger, place, asked_at):
             return
@@ -51,6 +54,9 @@ class GroupConsumer(Consumer):
         topics = [{"Name": place.topic, "Partitions": [{"PartitionIndex": place.partition, "CommittedOffset": position}]}]
         self.client.ask(self.coordinator, "OffsetCommit", 5, {"GroupId": work.group, "Topics": topics})
         work.commits[place][-1] = commit._replace(confirmed_at=time.monotonic())
+
+    def is_resting(self, place: Place) -> bool:
+        return False
 
     def consume(self, place: Place, position: int, asked_at: float) -> int:
         view = View(self.name, place, asked_at, end=max(position, 0))
@@ -66,6 +72,18 @@ class GroupConsumer(Consumer):
         self.receive(place, view.committed(), asked_at)
         self.consumption.done.update(content.number for content in view.committed().values())
         return view.stable_end
+
+
+class PausingConsumer(GroupConsumer):
+    """Commits a partition only every nine days, and checks in between that its offset is still there."""
+
+    rest_s = 9 * DAY
+
+    def is_resting(self, place: Place) -> bool:
+        commits = self.consumption.commits[place]
+        if not commits or self.shared.catching_up.is_set():
+            return False
+        return commits[-1].confirmed_at < NEVER and time.time() < commits[-1].time + self.rest_s
 
 
 class QueueMember(Consumer):

@@ -1,6 +1,6 @@
 """All clients of a mix."""
 
-from life.clients.consumers import Consumer, GroupConsumer, QueueMember
+from life.clients.consumers import Consumer, GroupConsumer, PausingConsumer, QueueMember
 from life.clients.librdkafka import RealMember, RealProducer
 from life.clients.producers import Steady, Transactional
 from life.clients.protocol import Client
@@ -26,6 +26,7 @@ class Fleet:
         if mix.has("groups"):
             places = [place for topic in shared.ledger.writable() for place in topic.places]
             self.consumers += [GroupConsumer(shared, Consumption(name), places, lag_s) for name, lag_s in GROUPS.items()]
+            self.consumers.append(PausingConsumer(shared, Consumption("pausing-group"), places, 0))
         for name, lag_s in QUEUES.items() if mix.has("queues") else ():
             work = Consumption(name, is_queue=True)
             self.consumers += [QueueMember(shared, work, place, lag_s) for place in topics[mix.queue_topic].places]

@@ -5,13 +5,14 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from life.mix import DAY
-from life.oracle.facts import NEVER, Content, Finding, Place, View
+from life.oracle.facts import NEVER, Content, Finding, Place, Topic, View
 from life.oracle.ledger import Ledger
 from life.oracle.records import compactable
 
 # The clients' batches are no larger, and a fetch may lock the rest of its last batch.
 MAX_BATCH_RECORDS = 50
-OFFSET_RETENTION_S = 7 * DAY
+MIN_OFFSET_RETENTION_S = 7 * DAY
+MAX_OFFSET_RETENTION_S = 400 * DAY
 
 
 class Commit(NamedTuple):
@@ -72,6 +73,12 @@ def judge_locks(work: Consumption, place: Place, asked: int, locked: int) -> lis
     return [Finding("too_many_locks", place.topic, f"{work.group} asked for {asked} records of {place}, and got {locked}")]
 
 
+def offset_retention_s(topic: Topic) -> float:
+    """An idle group's offset lasts as long as the records."""
+    retention_s = min(topic.retention_s, topic.lowest_retention_s, MAX_OFFSET_RETENTION_S)
+    return max(retention_s, MIN_OFFSET_RETENTION_S)
+
+
 def judge_offset(ledger: Ledger, work: Consumption, place: Place, stored: int, now: float) -> list[Finding]:
     """A group's offset must be no lower than its last confirmed commit, or the last one before a recovery point."""
     commits = work.commits[place]
@@ -82,7 +89,7 @@ def judge_offset(ledger: Ledger, work: Consumption, place: Place, stored: int, n
     if (safe := last_before(NEVER)) is None:
         return []
     safe = last_before(recovery_point(ledger, place, commits[safe].sent_at, spares_undeletes=True))
-    if safe is None or now >= commits[safe].time + OFFSET_RETENTION_S:
+    if safe is None or now >= commits[safe].time + offset_retention_s(ledger.topics[place.topic]):
         return []
     if any(risk.drops_offsets and risk.place == place and risk.until_at > commits[safe].sent_at for risk in ledger.all_risks):
         return []

@@ -107,6 +107,8 @@ class Topic:
     earlier_cut_at: float = 0
     cut_at: float = 0
     """A cut has everything that was acknowledged before this time."""
+    lowest_retention_s: float = NEVER
+    """The shortest retention that an operator has set without undoing it."""
 
     @property
     def places(self) -> list[Place]:
