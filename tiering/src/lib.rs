@@ -64,8 +64,10 @@ pub use partition::{
 };
 pub use prices::{ParsePricesError, Prices};
 pub use read::chunk_cache::trim_disk_cache;
+pub use read::cold_fetch::{ColdConnection, ColdFetch};
 pub use read::collector::RemoteRead;
 pub use read::cutoff::Cutoff;
+pub use read::expected::ExpectedRead;
 pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};
 pub use strandline_log::TimestampedOffset;
 pub use survey::{Survey, SurveyedPartition};

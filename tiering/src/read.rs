@@ -3,8 +3,10 @@
 
 pub(crate) mod budget;
 pub(crate) mod chunk_cache;
+pub(crate) mod cold_fetch;
 pub(crate) mod collector;
 pub(crate) mod cutoff;
+pub(crate) mod expected;
 pub(crate) mod fetcher;
 pub(crate) mod fill;
 pub(crate) mod index_cache;

@@ -10,6 +10,7 @@ use strandline_fetch_session::Watch;
 use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
+use strandline_tiering::ColdConnection;
 use strandline_types::{AclOperation, Resource};
 use strandline_wire::{
     ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response,
@@ -48,6 +49,10 @@ pub(super) struct ConnectionState {
     pub(super) checked_ahead: CheckedAhead,
     /// The watch of the fetches without a session. They run one after another.
     pub(super) fetch_watch: Arc<Watch>,
+    /// Dropping it frees the read-ahead of the connection's cold reads.
+    pub(super) cold: ColdConnection,
+    /// The state belongs to a single request of the console.
+    pub(super) is_delegated: bool,
 }
 
 impl RequestContext {

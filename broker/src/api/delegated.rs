@@ -9,7 +9,7 @@ use strandline_node::call::adapter::{Raw, UserRequest};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_wire::{Api, parse_header};
 
-use crate::api::context::RequestContext;
+use crate::api::context::{ConnectionState, RequestContext};
 use crate::broker::Broker;
 
 strandline_node::calls! {
@@ -52,7 +52,10 @@ pub(super) fn prepare(
         },
         header,
         call: None,
-        shared: Arc::default(),
+        shared: Arc::new(ConnectionState {
+            is_delegated: true,
+            ..ConnectionState::default()
+        }),
     };
     Ok((context, body))
 }

@@ -198,6 +198,15 @@ impl SealedLists {
         Ok(self.windows.lock().add(pointer.uuid, &all, offset))
     }
 
+    /// Returns the segments around `offset` if a reader has recently used them.
+    pub(super) fn cached_window(
+        &self,
+        pointer: &SealedPointer,
+        offset: Offset,
+    ) -> Option<Arc<Window>> {
+        self.windows.lock().get(pointer.uuid, offset)
+    }
+
     /// Returns all segments of a list, including segments that are no longer in the log.
     ///
     /// The fetch continues even if the request that started it times out, so that a retry finds the

@@ -1,6 +1,7 @@
 //! A read-only view of one manifest, which loads sealed lists on demand.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_types::{LeaderEpoch, Offset};
@@ -16,6 +17,17 @@ pub struct ManifestView {
     manifest: Arc<Manifest>,
     keys: Arc<PartitionKeys>,
     lists: Arc<SealedLists>,
+}
+
+/// The sizes of the segments that have a range of offsets.
+#[derive(Debug)]
+pub(crate) struct SegmentSizes {
+    /// The first of them, unless its sealed list is not cached.
+    pub(crate) first: Option<SegmentEntry>,
+    /// The size of its batches, or the mean of its list.
+    pub(crate) first_bytes: u64,
+    /// At least the size of the batches in all of them.
+    pub(crate) total_bytes: u64,
 }
 
 impl ManifestView {
@@ -144,6 +156,32 @@ impl ManifestView {
         let share = (offset - base).max(0) as f64 / (last - base).max(1) as f64;
         let later_ms = (newest.saturating_sub(oldest) as f64 * share) as i64;
         (oldest >= 0).then(|| oldest.saturating_add(later_ms))
+    }
+
+    /// Returns the sizes that are known without a request, or `None` if `offsets` start outside the tier.
+    pub(crate) fn sizes_of(&self, offsets: Range<Offset>) -> Option<SegmentSizes> {
+        let Range { start, end } = offsets;
+        let lists = self.manifest.sealed.iter();
+        let mut lists = lists.filter(|list| list.last_offset >= start && list.base_offset < end);
+        let inline = self.manifest.inline.iter();
+        let inline = inline.filter(|entry| entry.last_offset >= start && entry.base_offset < end);
+        let sealed_bytes: u64 = lists.clone().map(|list| list.log_bytes).sum();
+        let inline_bytes: u64 = inline.map(|entry| entry.log_bytes).sum();
+        let list = lists.next();
+        let first = match list {
+            Some(list) => self
+                .lists
+                .cached_window(list, start)
+                .and_then(|window| first_ending_at(&window.segments, start).cloned()),
+            None => first_ending_at(&self.manifest.inline, start).cloned(),
+        };
+        let mean_bytes = list
+            .map(|list| list.log_bytes / u64::from(list.count.saturating_sub(list.removed).max(1)));
+        Some(SegmentSizes {
+            first_bytes: first.as_ref().map(|entry| entry.log_bytes).or(mean_bytes)?,
+            first,
+            total_bytes: sealed_bytes + inline_bytes,
+        })
     }
 
     /// Returns the first segment whose last offset is at or above `offset`, if any.

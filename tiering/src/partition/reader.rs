@@ -4,14 +4,16 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use futures::FutureExt;
 use strandline_log::TimestampedOffset;
 use strandline_types::Offset;
 
 use super::chain::PartitionChain;
 use crate::error::TieringError;
 use crate::manifest::ManifestView;
+use crate::read::cold_fetch::{ColdConnection, ColdFetch, Owner};
 use crate::read::collector::{Collector, RemoteRead};
-use crate::read::cutoff::Cutoff;
+use crate::read::expected::ExpectedRead;
 use crate::read::fetcher::Fetcher;
 use crate::read::lookup;
 use crate::read::read_ahead::{ActiveRead, PartitionReaders, ReadEnd, Stream};
@@ -102,10 +104,8 @@ impl RemoteLogReader {
     ) -> Result<RemoteRead, TieringError> {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
-        let cutoff = Cutoff::default();
-        let read = self
-            .read_batches(offsets, max_bytes, min_one, &cutoff)
-            .await;
+        let fetch = ColdFetch::default();
+        let read = self.read_batches(offsets, max_bytes, min_one, &fetch).await;
         if read.is_err() {
             metrics.cold_read_errors.inc();
         }
@@ -113,23 +113,62 @@ impl RemoteLogReader {
     }
 
     /// Like [`RemoteLogReader::read_range`], for a caller that may not be able to use the batches.
-    /// Returns `None` if the `cutoff` comes before the read has a batch.
+    /// Returns `None` if the fetch's cutoff comes before the read has a batch.
     pub async fn prepare_read(
         &self,
         offsets: Range<Offset>,
         max_bytes: usize,
         min_one: bool,
-        cutoff: &Cutoff,
+        fetch: &ColdFetch,
     ) -> Result<Option<PreparedRead>, TieringError> {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
-        match self.read_batches(offsets, max_bytes, min_one, cutoff).await {
+        match self.read_batches(offsets, max_bytes, min_one, fetch).await {
             Ok(read) => Ok(Some(read)),
-            Err(TieringError::Cancelled) if cutoff.is_triggered() => Ok(None),
+            Err(TieringError::Cancelled) if fetch.cutoff.is_triggered() => Ok(None),
             Err(error) => {
                 metrics.cold_read_errors.inc();
                 Err(error)
             }
+        }
+    }
+
+    /// Estimates what a read of `offsets` would return to this connection. It needs no I/O and no runtime.
+    pub fn expected_read(
+        &self,
+        offsets: Range<Offset>,
+        connection: Option<&ColdConnection>,
+    ) -> ExpectedRead {
+        let fetcher = &self.fetcher;
+        let view = self.chain.view();
+        let offset = offsets.start;
+        let Some(sizes) = view.sizes_of(offsets) else {
+            return ExpectedRead::UNKNOWN;
+        };
+        let first = sizes.first.as_ref();
+        let known = self.readers.ahead(offset, first, &Owner::of(connection));
+        let (mut ahead, position) = known.unwrap_or_default();
+        let estimated = || fetcher.estimate_position(first?, offset);
+        let position = position.or_else(estimated).unwrap_or(0);
+        ahead.total = sizes.total_bytes.saturating_sub(position);
+        ahead.in_segment = sizes.first_bytes.saturating_sub(position);
+        ahead.expected(fetcher.chunk_bytes, fetcher.request_bytes)
+    }
+
+    /// Starts the downloads for a read of `bytes` at `offset`, which `fetch` has no room for. It takes
+    /// only free read-ahead memory. The read reports any error.
+    pub fn start_download(&self, offset: Offset, bytes: usize, fetch: &ColdFetch) {
+        let view = self.chain.view();
+        if !view.contains(offset) {
+            return;
+        }
+        // A sealed list keeps loading, and a later call continues here.
+        if let Some(Ok(Some(entry))) = view.segment_for_offset(offset).now_or_never()
+            && !entry.is_gap()
+        {
+            let segment = self.fetcher.segment(self.chain.keys(), entry);
+            let read = self.readers.begin(offset, fetch);
+            read.leave_out(&segment, bytes as u64);
         }
     }
 
@@ -195,14 +234,14 @@ impl RemoteLogReader {
         offsets: Range<Offset>,
         max_bytes: usize,
         min_one: bool,
-        cutoff: &Cutoff,
+        fetch: &ColdFetch,
     ) -> Result<PreparedRead, TieringError> {
         let offset = offsets.start;
         let view = self.chain.view();
         let end_offset = check_range(&view, offset)?;
         let fetcher = &self.fetcher;
         let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);
-        let mut active = self.readers.begin(offset);
+        let mut active = self.readers.begin(offset, fetch);
         let stream = &mut active.stream;
         let mut last = None;
         let mut next = view.segment_for_offset(offset).await?;
@@ -213,7 +252,7 @@ impl RemoteLogReader {
                 .start_position(&segment, offset, collector.wanted(), stream)
                 .await?;
             let mut reader =
-                SegmentReader::new(fetcher, &segment, &mut stream.chunks, cutoff, start);
+                SegmentReader::new(fetcher, &segment, &mut stream.chunks, &fetch.cutoff, start);
             // Return the batches read so far instead of waiting for the next segment. With many
             // small segments the waits would add up, and a fetch that times out would get nothing
             // (F-60). The read still waits for a sealed list.
@@ -253,6 +292,7 @@ impl RemoteLogReader {
             position,
             bytes: read.size_in_bytes as u64,
             max_bytes: max_bytes as u64,
+            next_batch_bytes: collector.next_batch_bytes,
         });
         let active = Some(active);
         Ok(PreparedRead { read, active, end })
@@ -267,10 +307,7 @@ impl RemoteLogReader {
         bytes: u64,
         stream: &mut Stream,
     ) -> Result<u64, TieringError> {
-        if offset <= segment.entry.base_offset || segment.entry.is_gap() {
-            return Ok(0);
-        }
-        if let Some(position) = stream.position_in(segment) {
+        if let Some(position) = stream.position_in(&segment.entry) {
             return Ok(position);
         }
         let fetcher = &self.fetcher;

@@ -26,6 +26,8 @@ pub(crate) struct Collector {
     max_bytes: usize,
     min_one: bool,
     pub(crate) full: bool,
+    /// The size of the batch that did not fit, or 0.
+    pub(crate) next_batch_bytes: u64,
 }
 
 /// A saved state, created by [`Collector::mark`].
@@ -58,6 +60,7 @@ impl Collector {
             max_bytes,
             min_one,
             full: false,
+            next_batch_bytes: 0,
         }
     }
 
@@ -75,6 +78,7 @@ impl Collector {
         let fits = self.read.size_in_bytes.saturating_add(size) <= self.max_bytes;
         // F-64: an oversized first batch is returned only with `min_one`.
         if !fits && (!self.min_one || self.read.size_in_bytes > 0) {
+            self.next_batch_bytes = size as u64;
             self.full = true;
             return Choice::Stop;
         }

@@ -99,15 +99,25 @@ impl Fetcher {
         &self,
         segment: &SegmentRef,
     ) -> Result<Arc<SegmentOutline>, TieringError> {
-        if let Some(outline) = self.outlines.get(segment.entry.uuid) {
-            return Ok(outline);
+        match self.outlines.get(segment.entry.uuid) {
+            Some(outline) => Ok(outline),
+            None => Ok(self.outline_from(segment, &*self.tail(segment).await?)),
         }
-        let tail = self.tail(segment).await?;
+    }
+
+    /// Returns the outline if it needs no request.
+    pub(crate) fn cached_outline(&self, segment: &SegmentRef) -> Option<Arc<SegmentOutline>> {
+        let uuid = segment.entry.uuid;
+        let from_tail = || Some(self.outline_from(segment, &*self.tails.get(uuid)?));
+        self.outlines.get(uuid).or_else(from_tail)
+    }
+
+    fn outline_from(&self, segment: &SegmentRef, tail: &SegmentTail) -> Arc<SegmentOutline> {
         let options = self.writer_options.for_size(segment.entry.log_bytes);
-        let outline = Arc::new(SegmentOutline::of(&tail, options.index_interval_bytes));
+        let outline = Arc::new(SegmentOutline::of(tail, options.index_interval_bytes));
         self.outlines
             .put(segment.entry.uuid, &outline, outline.size_in_bytes());
-        Ok(outline)
+        outline
     }
 
     /// Returns `true` if [`Fetcher::outline`] would not wait.

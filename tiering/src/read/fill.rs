@@ -32,6 +32,8 @@ use crate::wire::DecodeError;
 pub(crate) enum Purpose {
     /// A reader waits for it.
     Read,
+    /// A fetch had no room for its partition, and one of the next fetches will wait for it.
+    NextRead,
     /// Read-ahead wants it.
     Prefetch,
 }
@@ -128,7 +130,7 @@ impl Fill {
             missing.extend(self.load(Missing::new(segment, promise, None)).await);
         }
         let max_bytes = match self.purpose {
-            Purpose::Read => fetcher.request_bytes,
+            Purpose::Read | Purpose::NextRead => fetcher.request_bytes,
             Purpose::Prefetch => fetcher.run_bytes,
         };
         let runs = self.runs(missing.into_iter(), max_bytes);
@@ -228,7 +230,7 @@ impl Fill {
     async fn slot(&self) -> Option<SemaphorePermit<'_>> {
         match self.purpose {
             Purpose::Read => None,
-            Purpose::Prefetch => self.fetcher.prefetch_slot().await,
+            Purpose::NextRead | Purpose::Prefetch => self.fetcher.prefetch_slot().await,
         }
     }
 

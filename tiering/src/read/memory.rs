@@ -46,9 +46,10 @@ impl ReadMemory {
         (Arc::strong_count(&self.readers.0) - 1).max(1)
     }
 
-    /// Returns the bytes for one reader. Half a share stays free for a new reader.
-    pub(crate) fn share(&self) -> u64 {
-        self.ahead_bytes / 2 * 3 / (2 * self.readers() as u64 + 1)
+    /// Returns the bytes for one reader, if there are at least `min_readers`. Half a share stays free for a new reader.
+    pub(crate) fn share(&self, min_readers: usize) -> u64 {
+        let readers = self.readers().max(min_readers) as u64;
+        self.ahead_bytes / 2 * 3 / (2 * readers + 1)
     }
 
     /// Returns the read-ahead memory that is free for new downloads.

@@ -1,10 +1,12 @@
 //! Recognises sequential readers, and prefetches chunks for them.
 //!
 //! A reader is identified by its partition and the offset at which its last read ended. Its window
-//! is the data that is prefetched for it, which may span several segments.
+//! is the data that is prefetched for it, which may span several segments. The window grows with what
+//! the reader consumes, and ends with its connection.
 //!
 //! The active readers get equal shares of the memory. If a share is less than one read, only as many
-//! readers get a window as the memory holds. The others download just what each read returns.
+//! readers get a window as the memory holds. The others download just what each read returns. A reader
+//! that waits for its turn among many partitions then gets its chunks shortly before that turn.
 //!
 //! A background task sweeps the readers, and exits when none is left.
 
@@ -23,8 +25,12 @@ use strandline_types::Offset;
 use self::inactive::InactiveReaders;
 pub(crate) use self::stream::{ReadEnd, Stream};
 use self::window::WindowSize;
+use super::cold_fetch::{ColdFetch, Owner};
+use super::expected::Ahead;
 use super::fetcher::Fetcher;
+use super::segment::SegmentRef;
 use crate::key::PartitionKeys;
+use crate::manifest::SegmentEntry;
 
 /// Number of consecutive small reads after which read-ahead starts.
 const MIN_SEQUENTIAL_READS: u32 = 2;
@@ -40,7 +46,7 @@ pub(crate) struct ReadAhead {
     max_window: u64,
     partitions: AtomicU64,
     inactive: Mutex<InactiveReaders>,
-    /// Changes only while `parked` is locked.
+    /// Changes only while `inactive` is locked.
     is_sweeping: AtomicBool,
 }
 
@@ -81,13 +87,14 @@ impl ReadAhead {
             .min(fetcher.request_bytes)
             .next_multiple_of(chunk_bytes)
             + chunk_bytes;
-        let wanted = stream
-            .window
-            .bytes(fetcher.request_bytes, fetcher.run_bytes);
-        let wanted = wanted
-            .min(memory.share())
-            .max(read_bytes)
-            .min(self.max_window);
+        let share = stream.chunks.share(memory);
+        let may_be_read_late = stream.was_left_out || stream.reads < MIN_SEQUENTIAL_READS;
+        if share < read_bytes && may_be_read_late {
+            return None;
+        }
+        let wanted = stream.window.bytes(fetcher.run_bytes);
+        let wanted = wanted.min(share).max(read_bytes).min(self.max_window);
+        self.reclaim(wanted.saturating_sub(stream.chunks.kept_bytes()));
         let available = || stream.chunks.kept_bytes() + memory.room();
         if available() < wanted && stream.window.is_busy() {
             self.inactive.lock().evict_for(read.bytes);
@@ -102,9 +109,18 @@ impl ReadAhead {
         (window.bytes >= window.read_bytes && !memory.is_exhausted()).then_some(window)
     }
 
-    fn park(self: &Arc<Self>, partition: u64, stream: Stream, from: Offset) {
+    /// Takes the memory of readers that have left, if less than `bytes` are free.
+    fn reclaim(&self, bytes: u64) {
+        let memory = &self.fetcher.memory;
+        if memory.room() < bytes {
+            let now = self.clock().monotonic();
+            self.inactive.lock().reclaim(bytes, memory, now);
+        }
+    }
+
+    fn park(self: &Arc<Self>, partition: u64, stream: Stream) {
         let mut inactive = self.inactive.lock();
-        inactive.put(partition, stream, from, self.clock().monotonic());
+        inactive.put(partition, stream, self.clock().monotonic());
         // This may be called from `drop` after the runtime has shut down.
         let has_runtime = tokio::runtime::Handle::try_current().is_ok();
         if has_runtime && !self.is_sweeping.swap(true, Ordering::Relaxed) {
@@ -124,16 +140,34 @@ pub(crate) struct PartitionReaders {
 
 impl PartitionReaders {
     /// Starts a read with the reader that stopped at `offset`, or with a new reader.
-    pub(crate) fn begin(self: &Arc<Self>, offset: Offset) -> ActiveRead {
-        let known = self.all.inactive.lock().take(self.number, offset);
+    pub(crate) fn begin(self: &Arc<Self>, offset: Offset, fetch: &ColdFetch) -> ActiveRead {
+        let known = self
+            .all
+            .inactive
+            .lock()
+            .take(self.number, offset, &fetch.owner);
         let mut stream = known.unwrap_or_default();
         stream.next_offset = offset;
+        stream.owner = fetch.owner.clone();
+        stream.chunks.fetched_partitions = fetch.partitions;
         stream.membership = Some(self.all.fetcher.memory.join());
         ActiveRead {
             stream,
-            from: offset,
             readers: Arc::clone(self),
         }
+    }
+
+    /// Returns what the reader at `offset` knows of its next read, with its position in `entry`.
+    pub(crate) fn ahead(
+        &self,
+        offset: Offset,
+        entry: Option<&SegmentEntry>,
+        owner: &Owner,
+    ) -> Option<(Ahead, Option<u64>)> {
+        let inactive = self.all.inactive.lock();
+        let stream = inactive.get(self.number, offset, owner)?;
+        let position = entry.and_then(|entry| stream.position_in(entry));
+        Some((stream.ahead(), position))
     }
 }
 
@@ -148,15 +182,36 @@ impl Drop for PartitionReaders {
 #[derive(Debug)]
 pub(crate) struct ActiveRead {
     pub(crate) stream: Stream,
-    from: Offset,
     readers: Arc<PartitionReaders>,
 }
 
 impl ActiveRead {
+    /// Starts the downloads for a read of `bytes` that a later fetch will make.
+    pub(crate) fn leave_out(mut self, segment: &SegmentRef, bytes: u64) {
+        let all = &self.readers.all;
+        self.stream.was_left_out = true;
+        if all.max_window > 0 && !all.fetcher.memory.is_exhausted() {
+            all.reclaim(bytes.saturating_sub(self.stream.chunks.kept_bytes()));
+            self.stream.request_next_read(&all.fetcher, segment, bytes);
+        }
+    }
+
     /// Records where the read ended, and prefetches if the reader is sequential.
     pub(crate) fn end(mut self, read: &ReadEnd) {
         let stream = &mut self.stream;
         let all = &self.readers.all;
+        stream.owner.count_consumed(read.bytes);
+        let has_moved = stream.next_offset < read.next_offset;
+        if has_moved {
+            let passed = stream.next_offset + 1..=read.next_offset;
+            let continued =
+                all.inactive
+                    .lock()
+                    .overtake(self.readers.number, passed, &stream.owner);
+            for earlier in continued {
+                stream.chunks.adopt(earlier.chunks);
+            }
+        }
         if read.next_offset >= read.end_offset {
             // The reader continues in the local log, and leaves its share to other readers.
             *stream = Stream::default();
@@ -164,6 +219,10 @@ impl ActiveRead {
         }
         let fetcher = &all.fetcher;
         stream.advance(read, &fetcher.memory);
+        if !has_moved {
+            return;
+        }
+        stream.reads = stream.reads.saturating_add(1);
         stream.window.record(
             read.bytes,
             all.clock().monotonic(),
@@ -174,6 +233,7 @@ impl ActiveRead {
         if is_sequential && let Some(window) = all.window(stream, read) {
             stream.prefetch(fetcher, &self.readers.keys, read, window);
         }
+        stream.was_left_out = false;
     }
 }
 
@@ -181,10 +241,8 @@ impl Drop for ActiveRead {
     fn drop(&mut self) {
         let mut stream = std::mem::take(&mut self.stream);
         stream.chunks.release_uncounted();
-        if stream.reads > 0 || !stream.chunks.is_empty() {
-            self.readers
-                .all
-                .park(self.readers.number, stream, self.from);
+        if stream.is_worth_keeping() {
+            self.readers.all.park(self.readers.number, stream);
         }
     }
 }

@@ -113,9 +113,8 @@ impl<'a> SegmentReader<'a> {
         let fetcher = self.fetcher;
         let segment = self.segment;
         let layout = self.segment.layout;
-        let share = fetcher.memory.share();
-        let is_new = self.position == 0 && self.chunks.is_empty();
-        if is_new && fetcher.is_small(segment) && 2 * layout.object_bytes <= share {
+        let share = self.chunks.share(&fetcher.memory);
+        if self.chunks.takes_whole(fetcher, segment, self.position) {
             let all = layout.parts(0, layout.log_bytes);
             self.chunks
                 .try_request(fetcher, segment, &all, Purpose::Read);

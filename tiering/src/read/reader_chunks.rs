@@ -28,6 +28,8 @@ pub(crate) struct ReaderChunks {
     kept_bytes: u64,
     /// The other chunks of the current read. They use the fill budget, or were already in memory.
     borrowed: BTreeMap<ChunkPosition, ReaderChunk>,
+    /// The cold partitions of the reader's fetch. Each needs memory soon, even if it has no reader yet.
+    pub(crate) fetched_partitions: usize,
 }
 
 #[derive(Debug)]
@@ -45,6 +47,18 @@ impl ReaderChunks {
     /// Returns the size of the chunks that use read-ahead memory.
     pub(crate) fn kept_bytes(&self) -> u64 {
         self.kept_bytes
+    }
+
+    /// Returns the size of the kept chunks before the first one that has not arrived.
+    pub(crate) fn arrived_bytes(&self) -> u64 {
+        let chunks = self.kept.values();
+        let arrived = chunks.take_while(|chunk| chunk.handle.bytes().is_some());
+        arrived.map(|chunk| chunk.bytes).sum()
+    }
+
+    /// Returns the reader's share of the read-ahead memory.
+    pub(crate) fn share(&self, memory: &ReadMemory) -> u64 {
+        memory.share(self.fetched_partitions)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -66,6 +80,18 @@ impl ReaderChunks {
     pub(crate) fn end(&self) -> Option<(SegmentRef, u64)> {
         let (place, chunk) = self.kept.last_key_value()?;
         Some((chunk.segment.clone(), place.1))
+    }
+
+    /// Returns `true` if a read at `position` should download the whole object with one request.
+    pub(crate) fn takes_whole(
+        &self,
+        fetcher: &Fetcher,
+        segment: &SegmentRef,
+        position: u64,
+    ) -> bool {
+        let is_new = position == 0 && self.is_empty();
+        let fits = 2 * segment.layout.object_bytes <= self.share(&fetcher.memory);
+        is_new && fetcher.is_small(segment) && fits
     }
 
     /// Returns the chunk if the reader holds it.
@@ -159,6 +185,15 @@ impl ReaderChunks {
             self.keep(chunk);
         }
         true
+    }
+
+    /// Takes over the kept chunks of a reader that this one has reached.
+    pub(crate) fn adopt(&mut self, other: Self) {
+        for (place, chunk) in other.kept {
+            // The other reader may hold only the end of a chunk, which is all that this one still needs.
+            self.borrowed.remove(&place);
+            self.keep(chunk);
+        }
     }
 
     /// Releases the chunks that end at or before `position`.

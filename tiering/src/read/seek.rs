@@ -11,6 +11,7 @@ use super::plan::Part;
 use super::reader_chunks::ReaderChunks;
 use super::segment::SegmentRef;
 use crate::error::TieringError;
+use crate::manifest::SegmentEntry;
 use crate::segment_object::SegmentTail;
 use crate::segment_object::seek_hints::{SEEK_HINTS_TAG, SeekHints};
 
@@ -63,7 +64,7 @@ impl Fetcher {
         if let Some(tail) = self.tails.get(segment.entry.uuid) {
             return Ok(target.position(&tail));
         }
-        if let Some(parts) = self.likely_parts(segment, target, bytes) {
+        if let Some(parts) = self.likely_parts(segment, target, bytes, chunks) {
             // The guess only saves a round trip, so it does not wait for memory.
             let cutoff = Cutoff::default();
             cutoff.trigger();
@@ -72,33 +73,38 @@ impl Fetcher {
         Ok(target.position(&*self.tail(segment).await?))
     }
 
-    /// Estimates without I/O where the batches below `offset` end in a segment.
-    pub(crate) fn estimate_position(&self, segment: &SegmentRef, offset: Offset) -> u64 {
-        let entry = &segment.entry;
-        let target = Target::Offset(offset);
+    /// Returns a batch position at or before `offset`, if the segment's indexes are cached.
+    pub(crate) fn indexed_position(&self, entry: &SegmentEntry, offset: Offset) -> Option<u64> {
+        let tail = self.tails.get(entry.uuid)?;
+        Some(tail.position_for_offset(offset))
+    }
+
+    /// Returns a position at or before the batch with `offset`, if one is known without I/O.
+    pub(crate) fn estimate_position(&self, entry: &SegmentEntry, offset: Offset) -> Option<u64> {
         if offset > entry.last_offset {
-            return entry.log_bytes;
+            return Some(entry.log_bytes);
         }
-        let indexed = self
-            .tails
-            .get(entry.uuid)
-            .map(|tail| target.position(&tail));
-        let hinted = || Some(target.bounds(&hints(segment)?, entry.base_offset).start);
-        indexed
-            .or_else(hinted)
-            .unwrap_or(u64::MAX)
-            .min(entry.log_bytes)
+        let target = Target::Offset(offset);
+        let hinted = || Some(target.bounds(&hints(entry)?, entry.base_offset).start);
+        let position = self.indexed_position(entry, offset).or_else(hinted)?;
+        Some(position.min(entry.log_bytes))
     }
 
     /// Returns the parts that the read may need. Returns `None` if the hints are missing or too
     /// vague, or if the reader could not keep the chunks that the read leaves.
-    fn likely_parts(&self, segment: &SegmentRef, target: Target, bytes: u64) -> Option<Vec<Part>> {
+    pub(crate) fn likely_parts(
+        &self,
+        segment: &SegmentRef,
+        target: Target,
+        bytes: u64,
+        chunks: &ReaderChunks,
+    ) -> Option<Vec<Part>> {
         let entry = &segment.entry;
         let layout = segment.layout;
         if layout.is_whole() {
             return Some(vec![Part::Whole]);
         }
-        let (start, width) = match hints(segment) {
+        let (start, width) = match hints(entry) {
             Some(hints) => {
                 let bounds = target.bounds(&hints, entry.base_offset);
                 let step = u64::from(hints.step_bytes) + BATCH_HEAD_BYTES as u64;
@@ -109,11 +115,11 @@ impl Fetcher {
         };
         let is_lookup = matches!(target, Target::Timestamp(..));
         let is_useful = width <= MAX_REQUESTS * self.request_bytes
-            && (is_lookup || 2 * width <= self.memory.share());
+            && (is_lookup || 2 * width <= chunks.share(&self.memory));
         is_useful.then(|| layout.parts(start, width.saturating_add(bytes)))
     }
 }
 
-fn hints(segment: &SegmentRef) -> Option<SeekHints> {
-    SeekHints::decode(segment.entry.tagged.get(SEEK_HINTS_TAG)?).ok()
+fn hints(entry: &SegmentEntry) -> Option<SeekHints> {
+    SeekHints::decode(entry.tagged.get(SEEK_HINTS_TAG)?).ok()
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_bucket::testing::FaultyStore;
 use strandline_bucket::{Bucket, Op};
-use strandline_tiering::{Cutoff, RemotePartition, RemoteTierOptions};
+use strandline_tiering::{ColdConnection, ColdFetch, RemotePartition, RemoteTierOptions};
 use strandline_types::Offset;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -30,7 +30,7 @@ fn options(bucket: &Arc<Bucket>) -> RemoteTierOptions {
     }
 }
 
-async fn stored(log: &Log, partitions: i32) -> Arc<FaultyStore> {
+pub(crate) async fn stored(log: &Log, partitions: i32) -> Arc<FaultyStore> {
     let (store, bucket) = faulty();
     let tier = tier(options(&bucket));
     for index in 0..partitions {
@@ -40,14 +40,14 @@ async fn stored(log: &Log, partitions: i32) -> Arc<FaultyStore> {
 }
 
 /// The partitions of a broker.
-struct Broker {
+pub(crate) struct Broker {
     bucket: Arc<Bucket>,
-    partitions: Vec<Arc<RemotePartition>>,
+    pub(crate) partitions: Vec<Arc<RemotePartition>>,
     opening_bytes: u64,
 }
 
 impl Broker {
-    async fn open(store: &Arc<FaultyStore>, partitions: i32, latency: Duration) -> Self {
+    pub(crate) async fn open(store: &Arc<FaultyStore>, partitions: i32, latency: Duration) -> Self {
         let bucket = distant(store, latency);
         Self {
             partitions: open(options(&bucket), partitions).await,
@@ -60,9 +60,23 @@ impl Broker {
         self.bucket.metrics().bytes(Op::Get) - self.opening_bytes
     }
 
+    pub(crate) fn requests(&self) -> u64 {
+        self.bucket.metrics().requests(Op::Get, "ok")
+    }
+
+    /// Returns the downloads without the indexes of the first `segments`.
+    pub(crate) fn downloaded_batch_bytes(&self, segments: usize) -> u64 {
+        let view = self.partitions[0].view();
+        let entries = view.manifest().inline.iter().take(segments);
+        let indexes: u64 = entries
+            .map(|entry| entry.object_bytes - entry.log_bytes)
+            .sum();
+        self.downloaded_bytes() - indexes
+    }
+
     /// Returns the downloads as a multiple of the batches. Each object's indexes count only from
     /// their second download, because they do not shrink with the scale.
-    async fn ratio(&self) -> f64 {
+    pub(crate) async fn ratio(&self) -> f64 {
         let mut batches = 0;
         let mut indexes = 0;
         let mut offset = 0;
@@ -81,11 +95,15 @@ impl Broker {
         let group = (0..members).map(async |member| {
             let own = self.partitions.iter().skip(member).step_by(members);
             let mut queue: VecDeque<_> = own.map(|partition| (partition, 0)).collect();
+            let connection = ColdConnection::default();
             while !queue.is_empty() {
-                let cutoff = &Cutoff::default();
+                let fetch = &ColdFetch::new(Some(&connection), queue.len());
                 let first = queue.iter_mut().take(PER_FETCH);
                 let sizes =
-                    join_all(first.map(|(partition, at)| read(partition, log, at, cutoff))).await;
+                    join_all(first.map(|(partition, at)| read(partition, log, at, fetch))).await;
+                for (partition, at) in queue.iter().skip(PER_FETCH).take(PER_FETCH) {
+                    partition.reader().start_download(*at, MIB as usize, fetch);
+                }
                 match client {
                     Client::Librdkafka => queue.rotate_left(1),
                     Client::Java => {
@@ -112,14 +130,19 @@ enum Client {
 }
 
 /// Reads one partition as a fetch does, checks the batches, and returns their size.
-async fn read(partition: &RemotePartition, log: &Log, offset: &mut Offset, cutoff: &Cutoff) -> u32 {
+pub(crate) async fn read(
+    partition: &RemotePartition,
+    log: &Log,
+    offset: &mut Offset,
+    fetch: &ColdFetch,
+) -> u32 {
     let read = partition
         .reader()
-        .prepare_read(*offset..Offset::MAX, MIB as usize, false, cutoff);
+        .prepare_read(*offset..Offset::MAX, MIB as usize, false, fetch);
     let Some(read) = timeout(MS * 500, read).await.ok().and_then(Result::unwrap) else {
         return 0;
     };
-    cutoff.trigger();
+    fetch.cutoff.trigger();
     let read = read.take();
     assert!(
         (read.parts.concat(), read.end_offset) == log.expected(*offset, read.size_in_bytes, false)
@@ -129,7 +152,7 @@ async fn read(partition: &RemotePartition, log: &Log, offset: &mut Offset, cutof
 }
 
 /// Returns a log whose batches do not end at the ends of chunks.
-fn log_with(segments: usize, segment_mib: usize, batch_kib: usize) -> Log {
+pub(crate) fn log_with(segments: usize, segment_mib: usize, batch_kib: usize) -> Log {
     let batch = Spec::plain(1, batch_kib * 4 - 73, 0);
     Log::new(&vec![vec![batch; segment_mib * 1024 / batch_kib]; segments])
 }
@@ -222,11 +245,11 @@ async fn read_ahead_ends_where_the_local_log_starts() {
 async fn abandoned_reads_stay_within_the_memory_and_do_not_block_others() {
     let log = log_of(1, 4);
     let broker = Broker::open(&stored(&log, 300).await, 300, MS * 40).await;
-    let cutoff = Cutoff::default();
+    let fetch = ColdFetch::default();
     let reads = broker.partitions.iter().map(async |partition| {
         let read = partition
             .reader()
-            .prepare_read(0..log.next, MIB as usize, true, &cutoff);
+            .prepare_read(0..log.next, MIB as usize, true, &fetch);
         drop(timeout(MS * 5000, read).await);
     });
     join_all(reads).await;
@@ -261,10 +284,10 @@ async fn readers_that_were_overtaken_release_their_memory_soon() {
         consume(&broker.partitions, from, from + 68).await;
         sleep(MS * 12_000).await;
     }
-    let requests = || broker.bucket.metrics().requests(Op::Get, "ok");
-    let before = requests();
+    let before = broker.requests();
     consume(&broker.partitions, 516, log.next).await;
-    assert!(requests() - before < 8, "{}", requests() - before);
+    let requests = broker.requests() - before;
+    assert!(requests < 8, "{requests}");
 }
 
 // F-60
@@ -272,10 +295,10 @@ async fn readers_that_were_overtaken_release_their_memory_soon() {
 async fn fetch_that_has_records_waits_for_its_downloads_but_not_for_read_ahead() {
     let log = log_of(1, 32);
     let broker = Broker::open(&stored(&log, 1).await, 1, MS * 40).await;
-    let cutoff = Cutoff::default();
+    let fetch = ColdFetch::default();
     let mut offset = 0;
-    cutoff.trigger();
-    let mut next = async || read(&broker.partitions[0], &log, &mut offset, &cutoff).await;
+    fetch.cutoff.trigger();
+    let mut next = async || read(&broker.partitions[0], &log, &mut offset, &fetch).await;
     // The second read returns only the chunk that the first one has left.
     assert_eq!([next().await, next().await, next().await], [4096, 1024, 0]);
     sleep(MS * 200).await;
@@ -288,8 +311,8 @@ async fn first_read_that_times_out_keeps_its_download_for_a_late_retry() {
     let log = log_of(1, 32);
     let broker = Broker::open(&stored(&log, 1).await, 1, MS * 700).await;
     let partition = &broker.partitions[0];
-    let cutoff = Cutoff::default();
-    assert_eq!(read(partition, &log, &mut 0, &cutoff).await, 0);
+    let fetch = ColdFetch::default();
+    assert_eq!(read(partition, &log, &mut 0, &fetch).await, 0);
     sleep(MS * 30_000).await;
-    assert_eq!(read(partition, &log, &mut 0, &cutoff).await, 4096);
+    assert_eq!(read(partition, &log, &mut 0, &fetch).await, 4096);
 }

@@ -7,6 +7,7 @@ mod backlog;
 mod chain;
 mod compaction;
 mod complaints;
+mod consumers;
 mod disk_cache;
 mod downloads;
 mod faults;

@@ -7,6 +7,7 @@ mod consumer;
 mod cross_zone;
 mod entry;
 mod follower;
+mod left_out;
 mod limits;
 mod local;
 mod partition_read;

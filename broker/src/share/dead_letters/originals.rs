@@ -7,7 +7,7 @@ use strandline_hosting::{Partition, PartitionError, ReadPlan, ReadRequest, Reade
 use strandline_log::{FetchPart, LogRead};
 use strandline_records::{Record, records};
 use strandline_share::DeadLetters;
-use strandline_tiering::Cutoff;
+use strandline_tiering::ColdFetch;
 use strandline_types::{IsolationLevel, Offset};
 
 use crate::broker::Broker;
@@ -34,7 +34,13 @@ pub(super) async fn read(
     let mut cold = None;
     if plan == ReadPlan::Remote {
         let read = Reader::of(partition)
-            .read_remote(offset, READ_BYTES, visible.upper, true, &Cutoff::default())
+            .read_remote(
+                offset,
+                READ_BYTES,
+                visible.upper,
+                true,
+                &ColdFetch::default(),
+            )
             .await?;
         let read = read.ok_or(PartitionError::Moved)?.take();
         let bytes = read.parts.concat();

@@ -10,6 +10,7 @@ use strandline_hosting::{Follower, Leader, LeaderOffsets, Partition, Reader, tie
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{BrokerId, TimestampType};
 
+use crate::tests::model::client::Deadline;
 use crate::tests::model::leadership::change_partition;
 use crate::tests::model::plan::{APPEND_TIME, Setup, TIERED, TOPICS};
 use crate::tests::model::situations::{SETUP, plain_record, tier_all, world_of, write};
@@ -227,7 +228,7 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
                 1 << 20,
                 i64::MAX,
                 true,
-                &strandline_tiering::Cutoff::default(),
+                &strandline_tiering::ColdFetch::default(),
             )
             .await
             .unwrap();
@@ -245,6 +246,42 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
     }
 }
 
+// F-62
+#[tokio::test]
+async fn cold_partitions_share_a_response_by_their_sizes_and_not_by_their_limits() {
+    let world = world_of(SETUP).await;
+    for topic in [TIERED, APPEND_TIME] {
+        write(&world, topic, 2).await;
+        tier_all(&world, topic).await;
+    }
+    let limit = 50 << 20;
+    let topics = [(TIERED, 0), (APPEND_TIME, 0)];
+    let metrics = world.broker().replicas.tier().unwrap().metrics();
+    let before = metrics.cold_reads.get();
+    world.fetch_of(&topics, false, limit, limit).await;
+    assert_eq!(metrics.cold_reads.get() - before, 2);
+}
+
+// F-62
+#[tokio::test]
+async fn cold_partition_that_a_response_leaves_out_starts_to_download() {
+    let world = world_of(SETUP).await;
+    write(&world, TIERED, 2).await;
+    tier_all(&world, TIERED).await;
+    write(&world, APPEND_TIME, 1).await;
+    let size = plain_record().len() as i32;
+    let metrics = world.broker().replicas.tier().unwrap().metrics();
+    let topics = [(APPEND_TIME, 0), (TIERED, 0)];
+    let read = world.fetch_of(&topics, false, size, size).await;
+    assert_eq!([read[0].batches.len(), read[1].batches.len()], [1, 0]);
+    assert_eq!(metrics.cold_reads.get(), 0);
+    let deadline = Deadline::begin();
+    while metrics.cold_fetch_bytes.get() == 0 {
+        assert!(!deadline.is_over(), "nothing was downloaded");
+        tokio::task::yield_now().await;
+    }
+}
+
 #[tokio::test]
 async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
     let world = world_of(SETUP).await;
@@ -254,7 +291,13 @@ async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
     assert_eq!(world.produce(9, None, TIERED, large).await.0, 0);
     tier_all(&world, TIERED).await;
     Reader::of(&world.partition(TIERED))
-        .read_remote(0, 1, i64::MAX, true, &strandline_tiering::Cutoff::default())
+        .read_remote(
+            0,
+            1,
+            i64::MAX,
+            true,
+            &strandline_tiering::ColdFetch::default(),
+        )
         .await
         .unwrap();
     write(&world, APPEND_TIME, 1).await;

@@ -131,7 +131,7 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
                 1,
                 i64::MAX,
                 true,
-                &strandline_tiering::Cutoff::default(),
+                &strandline_tiering::ColdFetch::default(),
             )
             .await;
         assert!(matches!(read, Err(PartitionError::Storage)), "{read:?}");

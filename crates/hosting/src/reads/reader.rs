@@ -10,10 +10,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::FutureExt;
 use strandline_env::Buffer;
 use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
 use strandline_telemetry::Throttle;
-use strandline_tiering::{ChainCopy, Cutoff, PreparedRead, TieringError};
+use strandline_tiering::{
+    ChainCopy, ColdConnection, ColdFetch, ExpectedRead, PreparedRead, TieringError,
+};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError, compare_epochs};
@@ -269,7 +272,36 @@ impl<'p> Reader<'p> {
         }
     }
 
-    /// Reads whole batches below `upper` from the bucket (F-64). Returns `None` if the `cutoff`
+    /// Estimates what [`Reader::read_remote`] would return to this connection, without I/O.
+    pub fn expect_remote(
+        self,
+        offsets: Range<Offset>,
+        connection: Option<&ColdConnection>,
+    ) -> ExpectedRead {
+        if let Some(copy) = self.copy_with(offsets.start) {
+            return ExpectedRead::of(usize::try_from(copy.facts.bytes).unwrap_or(usize::MAX));
+        }
+        let Some(remote) = self.partition.chain().get() else {
+            return ExpectedRead::UNKNOWN;
+        };
+        let end = cleaned::bucket_end(self.partition).min(offsets.end);
+        remote
+            .reader()
+            .expected_read(offsets.start..end, connection)
+    }
+
+    /// Starts the downloads for a read of `bytes` at `offset`, which `fetch` has no room for.
+    pub fn start_download(self, offset: Offset, bytes: usize, fetch: &ColdFetch) {
+        if self.copy_with(offset).is_some() {
+            return;
+        }
+        // The chain keeps opening, and a later call continues here.
+        if let Some(Ok(remote)) = self.partition.chain().open().now_or_never() {
+            remote.reader().start_download(offset, bytes, fetch);
+        }
+    }
+
+    /// Reads whole batches below `upper` from the bucket (F-64). Returns `None` if the fetch's cutoff
     /// comes before the read has a batch, or if the manifest shows that the disk can serve the read.
     pub async fn read_remote(
         self,
@@ -277,7 +309,7 @@ impl<'p> Reader<'p> {
         max_bytes: usize,
         upper: Offset,
         min_one: bool,
-        cutoff: &Cutoff,
+        fetch: &ColdFetch,
     ) -> Result<Option<PreparedRead>, PartitionError> {
         if let Some(copy) = self.copy_with(offset) {
             let end = copy
@@ -308,7 +340,7 @@ impl<'p> Reader<'p> {
         let read = chain.read(|remote| async move {
             remote
                 .reader()
-                .prepare_read(offset..end, max_bytes, min_one, cutoff)
+                .prepare_read(offset..end, max_bytes, min_one, fetch)
                 .await
         });
         read.await.map_err(|e| remote_error(self.partition, &e))

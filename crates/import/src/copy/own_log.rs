@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader, reads};
 use strandline_records::{Batch, take_fetched};
-use strandline_tiering::Cutoff;
+use strandline_tiering::ColdFetch;
 use strandline_types::{IsolationLevel, Offset};
 use strandline_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 
@@ -133,7 +133,7 @@ async fn from_bucket(
     end: Offset,
 ) -> Result<Option<Bytes>, String> {
     let read = Reader::of(partition)
-        .read_remote(offset, max_bytes, end, true, &Cutoff::default())
+        .read_remote(offset, max_bytes, end, true, &ColdFetch::default())
         .await;
     Ok(read
         .map_err(|error| error.to_string())?

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use strandline_hosting::{Aborted, PartitionError, ReadPlan, ReadRequest, Visible};
 use strandline_log::{EpochEnd, LeaderEpochs};
-use strandline_tiering::{Cutoff, PreparedRead, RemotePartition, RemoteRead};
+use strandline_tiering::{
+    ColdConnection, ColdFetch, ExpectedRead, PreparedRead, RemotePartition, RemoteRead,
+};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
 use crate::error::ReadError;
@@ -122,14 +124,46 @@ impl View {
         ))
     }
 
+    /// Estimates what a read of `offsets` would return to this connection.
+    pub fn expected_read(
+        &self,
+        offsets: Range<Offset>,
+        connection: Option<&ColdConnection>,
+    ) -> ExpectedRead {
+        let tiered_end = self.extent.tail_start.min(offsets.end);
+        if let Some(chain) = self.chain.as_ref().filter(|_| offsets.start < tiered_end) {
+            return chain
+                .reader()
+                .expected_read(offsets.start..tiered_end, connection);
+        }
+        let slices = self.tail.slices_from(offsets.start).iter().take(MAX_SLICES);
+        let bytes: u64 = slices.map(|slice| slice.piece.bytes).sum();
+        ExpectedRead::of(usize::try_from(bytes).unwrap_or(usize::MAX))
+    }
+
+    /// Starts the downloads for a read of `bytes` at `offset`, which `fetch` has no room for.
+    pub fn start_download(&self, offset: Offset, bytes: usize, fetch: &ColdFetch) {
+        if let Some(chain) = self
+            .chain
+            .as_ref()
+            .filter(|_| offset < self.extent.tail_start)
+        {
+            chain.reader().start_download(offset, bytes, fetch);
+        } else if let Some(slice) = self.tail.slices_from(offset).first()
+            && slice.piece.bytes <= bytes as u64
+        {
+            drop(self.pieces.slice(slice.piece));
+        }
+    }
+
     /// Reads up to `max_bytes` of whole batches, and with `min_one` at least one. Returns `None` if
-    /// the `cutoff` comes first.
+    /// the fetch's cutoff comes first.
     pub async fn read(
         &self,
         offsets: Range<Offset>,
         max_bytes: usize,
         min_one: bool,
-        cutoff: &Cutoff,
+        fetch: &ColdFetch,
     ) -> Result<Option<Prepared<'_>>, ReadError> {
         let prepared = |offset, batches| {
             Some(Prepared {
@@ -144,7 +178,7 @@ impl View {
             let manifest = chain.view().manifest().number;
             let Some(read) = chain
                 .reader()
-                .prepare_read(offset..tiered_end, max_bytes, min_one, cutoff)
+                .prepare_read(offset..tiered_end, max_bytes, min_one, fetch)
                 .await?
             else {
                 return Ok(None);

@@ -11,10 +11,10 @@ const BASE_TIME: Duration = Duration::from_millis(150);
 const ROUND_TRIPS: u32 = 2;
 /// A reader that pauses for this time is idle.
 pub(super) const IDLE: Duration = Duration::from_secs(10);
-/// Initial window size, in requests of the size that a reader waits for.
-const FIRST_REQUESTS: u64 = 2;
-/// Each consumed byte allows this many bytes of window, so a short read wastes little.
-const GROWTH: u64 = 6;
+/// Each consumed byte allows this many bytes of window, so a look at one record wastes little.
+const FIRST_GROWTH: u64 = 2;
+/// The same for a busy reader, whose window should open within a few round trips.
+const GROWTH: u64 = 8;
 /// Number of reads without a pause after which a reader is busy. A slow client fetches twice to fill
 /// its queue.
 const BUSY_READS: u32 = 3;
@@ -55,14 +55,16 @@ impl Window {
     }
 
     /// Returns the window's size. A steady reader gets room for two requests of full size.
-    pub(crate) fn bytes(&self, request_bytes: u64, run_bytes: u64) -> u64 {
-        let allowed = if self.was_idle {
+    pub(crate) fn bytes(&self, run_bytes: u64) -> u64 {
+        let growth = if self.was_idle {
             // The reader may pause again, and its window would block the memory for that time.
-            self.total_bytes
+            1
+        } else if self.is_busy() {
+            GROWTH
         } else {
-            let grown = self.total_bytes.saturating_mul(GROWTH);
-            grown.saturating_add(FIRST_REQUESTS * request_bytes)
+            FIRST_GROWTH
         };
+        let allowed = self.total_bytes.saturating_mul(growth);
         allowed.min(2 * (run_bytes + self.recent_bytes as u64))
     }
 }
@@ -120,7 +122,7 @@ mod tests {
                     Duration::from_millis(latency_ms),
                 );
             }
-            window.bytes(4000, 32_000) / 1000
+            window.bytes(32_000) / 1000
         };
         assert_eq!(
             [
@@ -129,7 +131,7 @@ mod tests {
                 settled(300, 50),
                 settled(300, 600)
             ],
-            [8, 64, 214, 874]
+            [0, 64, 214, 874]
         );
     }
 }

@@ -1,6 +1,7 @@
 //! Divides the size limit of a response among its partitions, in request order. This module does no
 //! I/O. Rules: F-4, F-62, F-64.
 
+use strandline_tiering::ExpectedRead;
 use strandline_types::size_or_zero;
 
 /// The room that is left in a response.
@@ -55,12 +56,24 @@ impl Budget {
         self.is_first &= bytes == 0;
     }
 
-    /// Spends the whole allowance of a read that runs later. Returns `None` if there is no room.
-    pub(super) fn reserve(&mut self, partition_max_bytes: i32) -> Option<Allowance> {
-        let allowance = self.allowance(partition_max_bytes);
-        let bytes = allowance.max_bytes.max(usize::from(allowance.min_one));
-        self.spend(bytes);
-        (bytes > 0).then_some(allowance)
+    /// Spends the expected size of a read that runs later, and limits the read to it. Returns `None` if
+    /// there is no room for its first batch.
+    pub(super) fn reserve(
+        &mut self,
+        partition_max_bytes: i32,
+        expected: impl FnOnce() -> ExpectedRead,
+    ) -> Option<Allowance> {
+        let Allowance { max_bytes, min_one } = self.allowance(partition_max_bytes);
+        if max_bytes == 0 && !min_one {
+            return None;
+        }
+        let expected = expected();
+        if expected.first_batch_bytes > max_bytes && !min_one {
+            return None;
+        }
+        let max_bytes = max_bytes.min(expected.bytes);
+        self.spend(max_bytes.max(expected.first_batch_bytes).max(1));
+        Some(Allowance { max_bytes, min_one })
     }
 
     /// Spends `bytes` if they fit, and returns whether they do. The first records always fit.
@@ -81,6 +94,37 @@ mod tests {
         Allowance { max_bytes, min_one }
     }
 
+    fn large() -> ExpectedRead {
+        ExpectedRead::of(1000)
+    }
+
+    // F-62
+    #[test]
+    fn reservations_count_sizes_instead_of_limits() {
+        let mut budget = Budget::new(100);
+        let reserved = std::iter::from_fn(|| budget.reserve(100, || ExpectedRead::of(10)));
+        assert_eq!(reserved.count(), 10);
+    }
+
+    // F-4, F-64
+    #[test]
+    fn a_batch_that_is_known_not_to_fit_is_read_only_first() {
+        let with_batch = |bytes| ExpectedRead {
+            bytes,
+            first_batch_bytes: bytes,
+        };
+        let mut budget = Budget::new(100);
+        assert_eq!(
+            budget.reserve(60, || with_batch(70)),
+            Some(allowance(60, true))
+        );
+        assert_eq!(budget.reserve(60, || with_batch(31)), None);
+        assert_eq!(
+            budget.reserve(60, || with_batch(30)),
+            Some(allowance(30, false))
+        );
+    }
+
     // F-4
     #[test]
     fn only_the_first_partition_with_records_may_exceed_the_limits() {
@@ -96,17 +140,17 @@ mod tests {
     #[test]
     fn reservations_share_the_limit_in_order() {
         let mut budget = Budget::new(100);
-        assert_eq!(budget.reserve(60), Some(allowance(60, true)));
-        assert_eq!(budget.reserve(60), Some(allowance(40, false)));
-        assert_eq!(budget.reserve(60), None);
+        assert_eq!(budget.reserve(60, large), Some(allowance(60, true)));
+        assert_eq!(budget.reserve(60, large), Some(allowance(40, false)));
+        assert_eq!(budget.reserve(60, large), None);
     }
 
     // F-4
     #[test]
     fn a_limit_of_zero_allows_one_reservation() {
         let mut budget = Budget::new(0);
-        assert_eq!(budget.reserve(60), Some(allowance(0, true)));
-        assert_eq!(budget.reserve(60), None);
+        assert_eq!(budget.reserve(60, large), Some(allowance(0, true)));
+        assert_eq!(budget.reserve(60, large), None);
     }
 
     // F-4, F-62

@@ -98,7 +98,7 @@ impl ConsumerFetch<'_> {
         if meter.limits_remote() {
             let remote = partitions
                 .iter()
-                .filter(|wanted| matches!(plan(wanted, &self.limits), Plan::Remote(_)))
+                .filter(|wanted| matches!(plan(wanted, &self.limits), Plan::Remote(..)))
                 .flat_map(|wanted| &wanted.partition);
             cold.extend(remote.map(|partition| &partition.id));
             let keys = partitions.iter().map(|wanted| &wanted.fetch.key);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use strandline_tiering::ColdConnection;
 use strandline_types::{IsolationLevel, millis_or_zero, size_or_zero};
 use strandline_wire::ENVELOPE_TAG;
 use strandline_wire::messages::FetchRequest;
@@ -60,6 +61,16 @@ impl Limits {
             awaits_round: false,
             defers_remote: false,
         }
+    }
+
+    /// Returns the connection to which the fetch's read-ahead belongs. That of a queue belongs to all its
+    /// members, and each request of the console is a connection of its own.
+    pub(super) fn cold_connection<'a>(
+        &self,
+        context: &'a RequestContext,
+    ) -> Option<&'a ColdConnection> {
+        let connection = &context.shared;
+        (self.is_sequential && !connection.is_delegated).then_some(&connection.cold)
     }
 
     /// Applies a consumer's quotas. `is_remote` says whether the fetch would read from the bucket.

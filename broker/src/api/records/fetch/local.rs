@@ -6,6 +6,7 @@
 
 use strandline_env::PoolError;
 use strandline_hosting::{LocalRead, PartitionError, Reader};
+use strandline_tiering::ColdConnection;
 use tokio::sync::oneshot;
 
 use crate::api::context::RequestContext;
@@ -51,9 +52,18 @@ pub(super) async fn read_disk(
     let keeps_bytes = limits.needs_bytes && limits.may_hold_batches;
     let mut files = FileReads::new(&context.broker, keeps_bytes, ahead).await;
     files.stop_at_spare_memory(limits.min_bytes);
+    let connection = limits.cold_connection(context).cloned();
     let (reply, mut replied) = oneshot::channel();
     let job = move || {
-        let read = |request| read_partition(request, &limits, &mut budget, &mut files);
+        let read = |request| {
+            read_partition(
+                request,
+                &limits,
+                &mut budget,
+                &mut files,
+                connection.as_ref(),
+            )
+        };
         // The job continues while the response is sent.
         if reply
             .send(requests.iter().map(read).collect::<Vec<_>>())
@@ -85,7 +95,7 @@ fn read_tail(
 ) -> Option<PartitionRead> {
     let (partition, visible) = match plan(request, limits) {
         Plan::Local(partition, visible) => (partition, visible),
-        Plan::Remote(_) => return None,
+        Plan::Remote(..) => return None,
         Plan::NoRecords(reason) => return Some(reason.into_result()),
     };
     let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
@@ -117,11 +127,14 @@ fn read_partition(
     limits: &Limits,
     budget: &mut Budget,
     files: &mut FileReads,
+    connection: Option<&ColdConnection>,
 ) -> (State, PartitionRead) {
-    let read = match try_read_partition(request, limits, budget, files) {
+    let read = match try_read_partition(request, limits, budget, files, connection) {
         // Local retention deleted the records after the tier was chosen. Choose again, because
         // an error would make the consumer pause and refresh its metadata.
-        Err(PartitionError::Moved) => try_read_partition(request, limits, budget, files),
+        Err(PartitionError::Moved) => {
+            try_read_partition(request, limits, budget, files, connection)
+        }
         read => read,
     };
     read.unwrap_or_else(|error| (State::Done, PartitionRead::from_error(error)))
@@ -132,6 +145,7 @@ fn try_read_partition(
     limits: &Limits,
     budget: &mut Budget,
     files: &mut FileReads,
+    connection: Option<&ColdConnection>,
 ) -> Result<(State, PartitionRead), PartitionError> {
     let offset = request.fetch.fetch_offset;
     let may_hold = limits.may_hold_batches;
@@ -159,8 +173,10 @@ fn try_read_partition(
                 },
             )
         }
-        Plan::Remote(visible) => {
-            let state = match budget.reserve(request.fetch.max_bytes) {
+        Plan::Remote(partition, visible) => {
+            let expected =
+                || Reader::of(partition).expect_remote(offset..visible.upper, connection);
+            let state = match budget.reserve(request.fetch.max_bytes, expected) {
                 Some(allowance) => State::Reserved(Reservation {
                     offset,
                     upper: visible.upper,

@@ -12,6 +12,7 @@ use crate::api::context::RequestContext;
 use crate::api::records::fetch::aborted::list_aborted;
 use crate::api::records::fetch::budget::Budget;
 use crate::api::records::fetch::entry::{Entry, State};
+use crate::api::records::fetch::left_out;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::local::{read_disk, read_memory};
 use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
@@ -84,7 +85,8 @@ async fn read_records<'a>(
         return Pass::new(entries);
     }
     let wait = RemoteWait::begin(context);
-    let mut round = read_remote(context, &mut entries, wait).await;
+    let connection = limits.cold_connection(context);
+    let mut round = read_remote(context, &mut entries, wait, connection).await;
     let has_waited = entries.iter().any(Entry::is_remote);
 
     while let Some(unused) = queue_retries(&mut entries, round, limits.max_bytes) {
@@ -94,11 +96,15 @@ async fn read_records<'a>(
         {
             break;
         }
-        round = read_remote(context, &mut entries, wait).await;
+        round = read_remote(context, &mut entries, wait, connection).await;
     }
 
     fit_to_budget(&mut entries, Budget::new(limits.max_bytes));
     let mut pass = Pass::new(entries);
+    // Without any records, the store is slow or down, and needs no further requests.
+    if has_waited && pass.bytes > 0 {
+        left_out::start_downloads(&pass.entries, limits.max_bytes, connection);
+    }
     // A request that has waited for the bucket does not wait again (F-60).
     pass.must_respond |= has_waited;
     pass

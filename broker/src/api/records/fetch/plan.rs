@@ -13,7 +13,7 @@ pub(super) enum Plan<'a> {
     /// The tail or the local files.
     Local(&'a Partition, Visible),
     /// The bucket.
-    Remote(Visible),
+    Remote(&'a Partition, Visible),
     /// The result needs no read.
     NoRecords(Reason),
 }
@@ -72,7 +72,7 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
     let may_read = wanted.read_replica.is_none() && !is_throttled && !limits.awaits_round;
     match tier {
         ReadPlan::Local if may_read => Plan::Local(partition, visible),
-        ReadPlan::Remote if may_read && !limits.defers_remote => Plan::Remote(visible),
+        ReadPlan::Remote if may_read && !limits.defers_remote => Plan::Remote(partition, visible),
         ReadPlan::Local | ReadPlan::Remote | ReadPlan::AtEnd => {
             Plan::NoRecords(Reason::AtEnd(visible))
         }

@@ -12,7 +12,7 @@ use strandline_env::Clock;
 use strandline_hosting::{Partition, PartitionError, Reader};
 use strandline_net::{Part, Share};
 use strandline_records::BatchHeader;
-use strandline_tiering::{Cutoff, RemoteRead};
+use strandline_tiering::{ColdConnection, ColdFetch, RemoteRead};
 
 use crate::api::context::RequestContext;
 use crate::api::records::fetch::budget::Allowance;
@@ -69,11 +69,15 @@ pub(super) async fn read_remote(
     context: &RequestContext,
     entries: &mut [Entry<'_>],
     wait: RemoteWait,
+    connection: Option<&ColdConnection>,
 ) -> Round {
     // Try once even after the deadline. Cached data is returned, and other data starts loading for
     // the next fetch.
     let was_over = wait.is_over(&context.broker.clock);
-    let cutoff = &Cutoff::default();
+    let is_cold =
+        |entry: &&Entry<'_>| entry.is_remote() || matches!(entry.state, State::Reserved(_));
+    let fetch = &ColdFetch::new(connection, entries.iter().filter(is_cold).count());
+    let cutoff = &fetch.cutoff;
     let has_cold_records = |entry: &Entry<'_>| entry.is_remote() && entry.result.bytes > 0;
     if entries.iter().any(has_cold_records) {
         cutoff.trigger();
@@ -82,7 +86,7 @@ pub(super) async fn read_remote(
     for entry in entries {
         if let State::Reserved(reservation) = entry.state {
             jobs.push(async move {
-                let read = read_bucket(context, entry.request, reservation, wait, cutoff).await;
+                let read = read_bucket(context, entry.request, reservation, wait, fetch).await;
                 (entry, reservation.offset, read)
             });
         }
@@ -129,7 +133,7 @@ async fn read_bucket(
     wanted: &RequestedPartition,
     reservation: Reservation,
     wait: RemoteWait,
-    cutoff: &Cutoff,
+    fetch: &ColdFetch,
 ) -> Result<Option<(RemoteRead, Option<Share>)>, PartitionError> {
     let Ok(partition) = &wanted.partition else {
         return Err(PartitionError::Unknown);
@@ -140,7 +144,7 @@ async fn read_bucket(
         max_bytes,
         reservation.upper,
         min_one,
-        cutoff,
+        fetch,
     );
     let result = wait
         .with_timeout(context, partition, read)
@@ -161,10 +165,10 @@ async fn read_bucket(
         .network
         .memory
         .for_response(bytes, wait.until);
-    let Some(memory) = cutoff.wait(memory).await.flatten() else {
+    let Some(memory) = fetch.cutoff.wait(memory).await.flatten() else {
         return Ok(None);
     };
-    cutoff.trigger();
+    fetch.cutoff.trigger();
     let read = read.take();
     charge(context, bytes);
     note_replay(context, partition, &read, bytes);

@@ -1,19 +1,21 @@
 //! A consumer's fetch on a replay broker. Rules: F-4, F-6, F-31, F-60, F-62.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use strandline_hosting::{ReadPlan, ReadRequest};
 use strandline_replay::{ReadError, Replay, ReplayedPartition, View};
-use strandline_tiering::Cutoff;
+use strandline_tiering::ColdFetch;
 use strandline_types::AclOperation::Read;
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 use crate::api::records::fetch::budget::{Allowance, Budget};
 use crate::api::records::fetch::entry::Entry;
+use crate::api::records::fetch::left_out::Lookahead;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
 use crate::api::records::fetch::pass::{self, Pass, fit_to_budget};
@@ -80,13 +82,20 @@ async fn read<'a>(
     )
     .await;
     let until = deadline();
-    let cutoff = &Cutoff::default();
+    let connection = limits.cold_connection(context);
+    let cold_partitions = planned.iter().filter(|plan| plan.1.is_some()).count();
+    let fetch = &ColdFetch::new(connection, cold_partitions);
+    let expected = |entry: &Entry<'_>, view: &View| {
+        view.expected_read(offsets(entry, view, limits), connection)
+    };
     // If no read returns records, their budget goes to the next partitions.
-    while !cutoff.is_triggered() && planned.iter().any(|plan| plan.1.is_some()) {
+    while !fetch.cutoff.is_triggered() && planned.iter().any(|plan| plan.1.is_some()) {
         let mut budget = Budget::new(limits.max_bytes);
         let mut reads = Vec::new();
         for (entry, unread) in planned.iter_mut().filter(|plan| plan.1.is_some()) {
-            if let Some(allowance) = budget.reserve(entry.request.fetch.max_bytes)
+            if let Some((_, view)) = unread
+                && let Some(allowance) =
+                    budget.reserve(entry.request.fetch.max_bytes, || expected(entry, view))
                 && let Some((partition, view)) = unread.take()
             {
                 let job = Job {
@@ -94,7 +103,7 @@ async fn read<'a>(
                     limits,
                     allowance,
                     until,
-                    cutoff,
+                    fetch,
                 };
                 reads.push(async move { job.run(&partition, &view, entry).await });
             }
@@ -104,9 +113,23 @@ async fn read<'a>(
             break;
         }
     }
+    let mut lookahead = Lookahead::new(limits.max_bytes, connection);
+    for (entry, unread) in planned.iter().filter(|_| fetch.cutoff.is_triggered()) {
+        if let Some((_, view)) = unread
+            && let Some(bytes) =
+                lookahead.spend(entry.request.fetch.max_bytes, || expected(entry, view))
+        {
+            view.start_download(entry.request.fetch.fetch_offset, bytes, fetch);
+        }
+    }
     let mut entries: Vec<_> = planned.into_iter().map(|plan| plan.0).collect();
     fit_to_budget(&mut entries, Budget::new(limits.max_bytes));
     Pass::new(entries)
+}
+
+/// Returns the offsets that the consumer may read.
+fn offsets(entry: &Entry<'_>, view: &View, limits: &Limits) -> Range<Offset> {
+    entry.request.fetch.fetch_offset..view.visible(limits.isolation).upper
 }
 
 async fn plan<'a>(
@@ -177,7 +200,7 @@ struct Job<'a> {
     limits: &'a Limits,
     allowance: Allowance,
     until: Instant,
-    cutoff: &'a Cutoff,
+    fetch: &'a ColdFetch,
 }
 
 impl Job<'_> {
@@ -208,14 +231,15 @@ impl Job<'_> {
     async fn read(&self, view: &View, entry: &mut Entry<'_>) -> Result<(), ReadError> {
         let Allowance { max_bytes, min_one } = self.allowance;
         let isolation = self.limits.isolation;
-        let offsets = entry.request.fetch.fetch_offset..view.visible(isolation).upper;
-        let prepared = view.read(offsets, max_bytes, min_one, self.cutoff).await?;
+        let offsets = offsets(entry, view, self.limits);
+        let prepared = view.read(offsets, max_bytes, min_one, self.fetch).await?;
         let Some(prepared) = prepared.filter(|read| read.size_in_bytes() > 0) else {
             return Ok(());
         };
         let bytes = prepared.size_in_bytes();
         let memory = &self.context.broker.network.memory;
         let Some(memory) = self
+            .fetch
             .cutoff
             .wait(memory.for_response(bytes, self.until))
             .await
@@ -223,7 +247,7 @@ impl Job<'_> {
         else {
             return Ok(());
         };
-        self.cutoff.trigger();
+        self.fetch.cutoff.trigger();
         let (records, aborted) = prepared.take(isolation).await?;
         charge(self.context, bytes);
         add_records(&mut entry.result, records, Some(memory));

@@ -75,7 +75,7 @@ impl SingleRead {
     }
 
     pub(crate) fn is_remote(&self) -> bool {
-        matches!(plan(&self.wanted[0], &self.limits), Plan::Remote(_))
+        matches!(plan(&self.wanted[0], &self.limits), Plan::Remote(..))
     }
 
     /// Applies the quotas of the cold tier. Returns how long they forbid the read.
