@@ -174,6 +174,7 @@ install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" .)
   (cd "$tests/clients/go" && go build -o "$tools/bin/bench-queue" ./queue)
+  (cd "$tests/clients/go" && go build -o "$tools/bin/bench-replay" ./replay)
 }
 
 install_sarama() {
@@ -270,7 +271,7 @@ The system tests install these, unless they are already there:
   into $tools:
     from PyPI: pytest, linters, Playwright, Kafka clients, S3 servers and table readers (tests/requirements.txt)
     from Maven Central: Apache Kafka and its tools, Apache Iceberg's catalogue, and Apicurio Registry
-    from the Go proxy: franz-go
+    from the Go proxy: franz-go and kafka-go
     from npm: Azurite, kafkajs (into tests/clients/node), and the console's tools (into crates/console/web)
     from Debian: Prometheus
     from conda-forge: MinIO, cargo-deny, Helm, docker-compose and actionlint
@@ -309,7 +310,7 @@ provide_console
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/lib/clock.c"
-step go "$tests"/clients/go/*.go "$tests"/clients/go/queue/*.go "$tests/clients/go/go.sum"
+step go "$tests"/clients/go/*.go "$tests"/clients/go/{queue,replay}/*.go "$tests/clients/go/go.sum"
 provide_minio
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then

@@ -1,4 +1,4 @@
-"""A proxy on loopback that delays GET requests and counts and limits the bytes of all responses."""
+"""A proxy on loopback that delays and counts GET requests, and counts and limits the bytes of all responses."""
 
 import contextlib
 import fcntl
@@ -21,8 +21,10 @@ class Link:
     def __init__(self, port):
         self.port, self.bytes_per_s, self.latency_s = port, float("inf"), 0.0
         self.piece_bytes, self.copies, self.gets_from_copies = PIECE_BYTES, {}, 0
-        self.lock, self.free_at, self.response_bytes = threading.Lock(), 0, 0
-        self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.lock, self.free_at, self.response_bytes, self.gets = threading.Lock(), 0, 0, 0
+        self.listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
+        # The pacing of BBR doubles the processor time of a large response.
+        self.listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"reno")
         self.endpoint = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -32,9 +34,17 @@ class Link:
         file.write(data)
         file.flush()
 
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+        for file in self.copies.values():
+            file.close()
+
     def accept(self):
-        while True:
-            threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
+        # `close` ends this with an error.
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
 
     def serve(self, client):
         with client, socket.create_connection(("127.0.0.1", self.port)) as server:
@@ -45,6 +55,8 @@ class Link:
             with contextlib.suppress(OSError):
                 while data := client.recv(PIECE_BYTES):
                     if data.startswith(b"GET /"):
+                        with self.lock:
+                            self.gets += 1
                         time.sleep(self.latency_s)
                     if (get := RANGED_GET.match(data)) and get[1] in self.copies:
                         self.send_copy(client, self.copies[get[1]], int(get[2]), int(get[3]))

@@ -1,0 +1,1 @@
+"""The parts of the matrix of replays. tests/bench/replays.py runs it."""
