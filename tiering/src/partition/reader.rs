@@ -16,7 +16,7 @@ use crate::read::collector::{Collector, RemoteRead};
 use crate::read::expected::ExpectedRead;
 use crate::read::fetcher::Fetcher;
 use crate::read::lookup;
-use crate::read::read_ahead::{ActiveRead, PartitionReaders, ReadEnd, Stream};
+use crate::read::read_ahead::{ActiveRead, PartitionReaders, ReadEnd, ReadPosition, Stream};
 use crate::read::reader::SegmentReader;
 use crate::read::seek::Target;
 use crate::read::segment::SegmentRef;
@@ -242,15 +242,31 @@ impl RemoteLogReader {
         let fetcher = &self.fetcher;
         let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);
         let mut active = self.readers.begin(offset, fetch);
-        let stream = &mut active.stream;
+        let position_in = |segment, position| ReadPosition {
+            view: view.clone(),
+            end_offset: end_offset.min(offsets.end),
+            segment,
+            position,
+        };
         let mut last = None;
         let mut next = view.segment_for_offset(offset).await?;
         while let Some(entry) = next {
             let after = entry.next_offset();
             let segment = fetcher.segment(self.chain.keys(), entry);
             let start = self
-                .start_position(&segment, offset, collector.wanted(), stream)
+                .start_position(&segment, offset, collector.wanted(), &mut active.stream)
                 .await?;
+            if let Some(window) = active
+                .first_window(collector.wanted())
+                .filter(|_| last.is_none())
+            {
+                let chunks = &mut active.stream.chunks;
+                let mut reader =
+                    SegmentReader::new(fetcher, &segment, chunks, &fetch.cutoff, start);
+                reader.request_read(collector.wanted()).await?;
+                active.open_window(&position_in(segment.clone(), start), window);
+            }
+            let stream = &mut active.stream;
             let mut reader =
                 SegmentReader::new(fetcher, &segment, &mut stream.chunks, &fetch.cutoff, start);
             // Return the batches read so far instead of waiting for the next segment. With many
@@ -285,11 +301,8 @@ impl RemoteLogReader {
         let read = collector.read;
         debug_assert!(read.end_offset <= end_offset);
         let end = last.map(|(position, segment)| ReadEnd {
-            view,
+            at: position_in(segment, position),
             next_offset: read.end_offset,
-            end_offset: end_offset.min(offsets.end),
-            segment,
-            position,
             bytes: read.size_in_bytes as u64,
             max_bytes: max_bytes as u64,
             next_batch_bytes: collector.next_batch_bytes,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use super::cutoff::Cutoff;
 
-/// A consumer's connection. The read-ahead of its readers is freed within a second after the last clone is dropped.
+/// A consumer's connection. Once the last clone is dropped, the read-ahead of its readers is free for others.
 #[derive(Debug, Clone, Default)]
 pub struct ColdConnection {
     consumed_bytes: Arc<AtomicU64>,

@@ -23,8 +23,8 @@ use strandline_env::Clock;
 use strandline_types::Offset;
 
 use self::inactive::InactiveReaders;
-pub(crate) use self::stream::{ReadEnd, Stream};
-use self::window::WindowSize;
+pub(crate) use self::stream::{ReadEnd, ReadPosition, Stream};
+use self::window::{FIRST_GROWTH, WindowSize};
 use super::cold_fetch::{ColdFetch, Owner};
 use super::expected::Ahead;
 use super::fetcher::Fetcher;
@@ -80,7 +80,7 @@ impl ReadAhead {
     fn window(&self, stream: &Stream, read: &ReadEnd) -> Option<WindowSize> {
         let fetcher = &self.fetcher;
         let memory = &self.fetcher.memory;
-        let chunk_bytes = read.segment.layout.chunk_bytes;
+        let chunk_bytes = read.at.segment.layout.chunk_bytes;
         // A read starts inside a chunk.
         let read_bytes = read
             .max_bytes
@@ -186,6 +186,33 @@ pub(crate) struct ActiveRead {
 }
 
 impl ActiveRead {
+    /// Returns the size of the window to open beside a first read of `bytes`, if it is large and the memory is ample.
+    pub(crate) fn first_window(&self, bytes: u64) -> Option<WindowSize> {
+        let all = &self.readers.all;
+        let fetcher = &all.fetcher;
+        let chunk_bytes = fetcher.chunk_bytes;
+        // The read's own chunks count too.
+        let window_bytes = bytes
+            .saturating_mul(1 + FIRST_GROWTH)
+            .saturating_add(chunk_bytes);
+        let share = self.stream.chunks.share(&fetcher.memory);
+        let is_large = (LARGE_READ_CHUNKS * chunk_bytes..=fetcher.request_bytes).contains(&bytes);
+        let fits = window_bytes <= share.min(fetcher.memory.room()).min(all.max_window);
+        (self.stream.reads == 0 && is_large && fits).then_some(WindowSize {
+            bytes: window_bytes,
+            read_bytes: window_bytes,
+            chunk_bytes,
+            run_bytes: fetcher.run_bytes,
+        })
+    }
+
+    /// Fills the first window while the read waits for its own chunks, which saves the next read a round trip.
+    pub(crate) fn open_window(&mut self, start: &ReadPosition, window: WindowSize) {
+        let readers = &self.readers;
+        self.stream
+            .prefetch(&readers.all.fetcher, &readers.keys, start, window);
+    }
+
     /// Starts the downloads for a read of `bytes` that a later fetch will make.
     pub(crate) fn leave_out(mut self, segment: &SegmentRef, bytes: u64) {
         let all = &self.readers.all;
@@ -212,7 +239,7 @@ impl ActiveRead {
                 stream.chunks.adopt(earlier.chunks);
             }
         }
-        if read.next_offset >= read.end_offset {
+        if read.next_offset >= read.at.end_offset {
             // The reader continues in the local log, and leaves its share to other readers.
             *stream = Stream::default();
             return;
@@ -231,7 +258,7 @@ impl ActiveRead {
         let is_sequential = stream.reads >= MIN_SEQUENTIAL_READS
             || read.bytes >= LARGE_READ_CHUNKS * fetcher.chunk_bytes;
         if is_sequential && let Some(window) = all.window(stream, read) {
-            stream.prefetch(fetcher, &self.readers.keys, read, window);
+            stream.prefetch(fetcher, &self.readers.keys, &read.at, window);
         }
         stream.was_left_out = false;
     }

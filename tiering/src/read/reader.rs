@@ -109,7 +109,7 @@ impl<'a> SegmentReader<'a> {
     }
 
     /// Requests the chunks for a read of up to `bytes`, and no more than the reader can keep.
-    async fn request_read(&mut self, bytes: u64) -> Result<(), TieringError> {
+    pub(crate) async fn request_read(&mut self, bytes: u64) -> Result<(), TieringError> {
         let fetcher = self.fetcher;
         let segment = self.segment;
         let layout = self.segment.layout;

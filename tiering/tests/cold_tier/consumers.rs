@@ -176,3 +176,29 @@ async fn expected_size_follows_the_manifest_and_the_last_read() {
     reader.read(8, MIB as usize, false).await.unwrap();
     assert_eq!(expected(12..log.next).bytes, MIB as usize);
 }
+
+#[tokio::test(start_paused = true)]
+async fn successor_continues_with_the_window_of_a_closed_connection() {
+    let log = log_of(2, 128);
+    let broker = Broker::open(&stored(&log, 1).await, 1, MS * 40).await;
+    for from in (0..log.next).step_by(128) {
+        // The consumer has fetched more than it has committed.
+        let offsets = from..log.next.min(from + 128 + 2 * PER_MIB);
+        let connection = ColdConnection::default();
+        consume(&connection, &broker.partitions[0], &log, offsets, MS * 10).await;
+        sleep(MS * 4000).await;
+    }
+    let ratio = broker.ratio().await;
+    assert!(ratio < 1.1, "{ratio}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn second_fetch_does_not_wait_for_another_round_trip() {
+    let log = log_of(1, 32);
+    let latency = MS * 400;
+    let broker = Broker::open(&stored(&log, 1).await, 1, latency).await;
+    let began = Instant::now();
+    let connection = ColdConnection::default();
+    consume(&connection, &broker.partitions[0], &log, 0..2 * PER_MIB, MS).await;
+    assert!(began.elapsed() < latency * 3 / 2, "{:?}", began.elapsed());
+}

@@ -4,8 +4,8 @@
 //!
 //! | reader | loses its chunks |
 //! |---|---|
-//! | its connection has closed | at the next sweep |
-//! | it has probably left: see [`Entry::is_abandoned`] | when another reader lacks memory |
+//! | it has probably left: see [`Entry::is_abandoned`] | as far as another reader needs the memory |
+//! | its connection has closed | the same, and all of them once it is idle. A successor can continue until then |
 //! | it is idle, and may be a slow consumer | to busy readers that lack memory, at a small fraction of the bytes that those read |
 //!
 //! This module does no I/O. Times are monotonic.
@@ -71,7 +71,9 @@ impl Entry {
     /// to fetch again what a pause has made it discard.
     fn is_abandoned(&self, now: Duration) -> bool {
         let is_idle = now.saturating_sub(self.since) >= IDLE;
-        self.successors > 1 || is_idle && (self.is_overtaken || self.successors > 0)
+        self.stream.owner.is_closed()
+            || self.successors > 1
+            || is_idle && (self.is_overtaken || self.successors > 0)
     }
 }
 
@@ -185,9 +187,15 @@ impl InactiveReaders {
             self.sweep(memory, now);
         }
         while memory.room() < bytes
-            && let Some(key) = self.abandoned.pop()
+            && let Some(key) = self.abandoned.last()
         {
-            self.remove(key);
+            let entry = self.streams.get_mut(key);
+            if entry
+                .and_then(|entry| entry.stream.chunks.release_last())
+                .is_none()
+            {
+                self.abandoned.pop();
+            }
         }
     }
 
@@ -206,7 +214,7 @@ impl InactiveReaders {
         self.debt_bytes = self.debt_bytes.saturating_sub(allowed);
     }
 
-    /// Forgets the readers that have expired or whose connection has closed, and finds the idle ones.
+    /// Finds the idle and the abandoned readers, and forgets those that will not return.
     /// Frees the fill budget of reads that have timed out and were not repeated.
     pub(super) fn sweep(&mut self, memory: &ReadMemory, now: Duration) {
         self.last_sweep = now;
@@ -215,11 +223,13 @@ impl InactiveReaders {
         let mut forgotten = Vec::new();
         for (key, entry) in &mut self.streams {
             let age = now.saturating_sub(entry.since);
-            if age >= EXPIRY || entry.stream.owner.is_closed() {
+            if age >= EXPIRY || age >= IDLE && entry.stream.owner.is_closed() {
                 forgotten.push(*key);
                 continue;
             }
             if entry.is_abandoned(now) {
+                entry.stream.membership = None;
+                entry.stream.chunks.release_borrowed();
                 self.abandoned.push(*key);
             }
             let stream = &mut entry.stream;
@@ -234,8 +244,9 @@ impl InactiveReaders {
                 }
             }
         }
-        self.idle
-            .sort_unstable_by_key(|key| std::cmp::Reverse(key.2));
+        for oldest_last in [&mut self.idle, &mut self.abandoned] {
+            oldest_last.sort_unstable_by_key(|key| std::cmp::Reverse(key.2));
+        }
         forgotten.extend(self.idle.drain(MAX_IDLE.min(self.idle.len())..));
         for key in forgotten {
             self.remove(key);

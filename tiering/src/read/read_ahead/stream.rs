@@ -43,15 +43,21 @@ pub(crate) struct Stream {
     pub(crate) chunks: ReaderChunks,
 }
 
-/// How a read ended.
+/// The place from which read-ahead continues.
 #[derive(Debug)]
-pub(crate) struct ReadEnd {
+pub(crate) struct ReadPosition {
     pub(crate) view: ManifestView,
-    pub(crate) next_offset: Offset,
     /// The reader needs no records from this offset on, usually because they are in the local log.
     pub(crate) end_offset: Offset,
     pub(crate) segment: SegmentRef,
     pub(crate) position: u64,
+}
+
+/// How a read ended.
+#[derive(Debug)]
+pub(crate) struct ReadEnd {
+    pub(crate) at: ReadPosition,
+    pub(crate) next_offset: Offset,
     /// Size of the returned batches.
     pub(crate) bytes: u64,
     /// The size limit of the read.
@@ -137,16 +143,17 @@ impl Stream {
 
     /// Moves to the end of a read. Releases the chunks before it, and keeps the later ones.
     pub(super) fn advance(&mut self, read: &ReadEnd, memory: &ReadMemory) {
-        let segment = &read.segment;
-        let is_inside = read.position < segment.layout.log_bytes;
+        let segment = &read.at.segment;
+        let position = read.at.position;
+        let is_inside = position < segment.layout.log_bytes;
         self.next_offset = read.next_offset;
         self.next_batch_bytes = read.next_batch_bytes;
-        self.at = is_inside.then_some((segment.entry.uuid, read.position));
-        self.chunks.release_before(segment, read.position);
+        self.at = is_inside.then_some((segment.entry.uuid, position));
+        self.chunks.release_before(segment, position);
         if self.chunks.share(memory) < SCARCE_CHUNKS * segment.layout.chunk_bytes
             || memory.room() == 0
         {
-            self.chunks.trim(segment, read.position);
+            self.chunks.trim(segment, position);
         }
         self.chunks.keep_borrowed(memory);
         self.chunks.release_borrowed();
@@ -157,7 +164,7 @@ impl Stream {
         &mut self,
         fetcher: &Fetcher,
         keys: &PartitionKeys,
-        read: &ReadEnd,
+        read: &ReadPosition,
         window: WindowSize,
     ) {
         let max_segments = (SHARED_SEGMENTS / fetcher.memory.readers()).clamp(2, MAX_SEGMENTS);

@@ -12,7 +12,7 @@ const ROUND_TRIPS: u32 = 2;
 /// A reader that pauses for this time is idle.
 pub(super) const IDLE: Duration = Duration::from_secs(10);
 /// Each consumed byte allows this many bytes of window, so a look at one record wastes little.
-const FIRST_GROWTH: u64 = 2;
+pub(super) const FIRST_GROWTH: u64 = 2;
 /// The same for a busy reader, whose window should open within a few round trips.
 const GROWTH: u64 = 8;
 /// Number of reads without a pause after which a reader is busy. A slow client fetches twice to fill
@@ -71,7 +71,7 @@ impl Window {
 
 /// The current size of a window, and the limits of the requests that fill it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct WindowSize {
+pub(crate) struct WindowSize {
     pub(super) bytes: u64,
     /// The bytes that the next read needs. At most `bytes`.
     pub(super) read_bytes: u64,
