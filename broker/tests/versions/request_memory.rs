@@ -157,6 +157,7 @@ fn stalled_readers_of_cold_data_use_bounded_memory() {
         "queued.max.request.bytes=67108864",
         "socket.request.max.bytes=33554432",
         "log.segment.bytes=20971520",
+        "message.max.bytes=20971520",
         "log.retention.ms=-1",
         "log.local.retention.bytes=1",
         "log.retention.check.interval.ms=100",
@@ -164,10 +165,11 @@ fn stalled_readers_of_cold_data_use_bounded_memory() {
         "strandline.cache.memory.bytes=0",
     ]);
     create_topic(&broker, 5, "t", 1);
-    for _ in 0..25 {
-        assert_eq!(produce(&broker, 9, "t", batch(MIB - 1000)).0, 0);
+    // A new reader's first response is small, unless its first batch is large.
+    for _ in 0..2 {
+        assert_eq!(produce(&broker, 9, "t", batch(19 * MIB)).0, 0);
     }
-    wait_until_cold(&broker, "t", 20);
+    wait_until_cold(&broker, "t", 1);
 
     let mut request = fetch_request(&broker, 12, "t", 0);
     request.max_bytes = 40 * MIB as i32;
