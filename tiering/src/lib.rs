@@ -74,5 +74,6 @@ pub use survey::{Survey, SurveyedPartition};
 pub use table::{RetiredFile, TableFile, TableKeys, TableState};
 pub use tier::{RemoteTier, RemoteTierOptions};
 pub use upload::Uploaded;
+pub use upload::joined::JoinedRange;
 pub use upload::source::{Recompressed, SegmentSource};
 pub use violation::Violation;

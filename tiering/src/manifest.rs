@@ -19,6 +19,7 @@ pub(crate) use codec::tests as tests_support;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 use uuid::Uuid;
 
+pub(crate) use entry::MERGED_TAG;
 pub use entry::{Encoding, SealedPointer, SegmentEntry};
 pub(crate) use sealed::{SealedLists, decode_sealed, encode_sealed};
 pub(crate) use summary::Summary;

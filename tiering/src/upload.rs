@@ -5,12 +5,14 @@
 //! effect as a crash.
 
 mod feed;
+pub(crate) mod joined;
 pub(crate) mod sizes;
 pub(crate) mod source;
 mod transfer;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use strandline_bucket::{Bucket, BucketErrorKind};
 use strandline_env::random_uuid;
 use strandline_types::TopicId;
@@ -19,7 +21,7 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::key::names::SegmentName;
 use crate::manifest::parts::ProducerPart;
-use crate::manifest::{Encoding, SegmentEntry};
+use crate::manifest::{Encoding, MERGED_TAG, SegmentEntry};
 use crate::segment_object::seek_hints::SEEK_HINTS_TAG;
 use crate::segment_object::{SegmentObjectWriter, SegmentSummary, WriterOptions};
 use crate::upload::source::SegmentSource;
@@ -108,11 +110,16 @@ impl SegmentCopier {
         let options = self.options.for_size(source.size_in_bytes());
         let writer = SegmentObjectWriter::new(options, self.topic_id, self.partition, base_offset);
         let bucket = Arc::clone(&self.bucket);
+        let may_be_merged = source.may_be_merged();
         let summary = self
             .transfers
             .send(bucket, key, source, writer, is_backlog)
             .await?;
-        Ok((entry(name, &summary, now_ms), summary))
+        let mut entry = entry(name, &summary, now_ms);
+        if !may_be_merged {
+            entry.tagged.set(MERGED_TAG, Bytes::new());
+        }
+        Ok((entry, summary))
     }
 
     /// Checks the object's size and footer with one ranged GET.

@@ -6,6 +6,7 @@ use strandline_config::{TableFormat, TopicConfig, TopicKind};
 use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
+use strandline_tiering::MergeLimits;
 use strandline_tiering::{RemotePartition, TableKeys};
 use strandline_types::Retention;
 
@@ -127,10 +128,12 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
         ours.strandline.table_catalog_commit_interval_ms,
         ours.dynamic().may_compact_tables,
     );
-    let delay_ms = Some(config.strandline_tier_max_delay_ms)
-        .filter(|delay_ms| *delay_ms > 0)
-        .unwrap_or(i64::MAX)
-        .min(config.segment_ms);
+    let delay_ms = match config.strandline_tier_max_delay_ms {
+        ..=0 => config.segment_ms,
+        delay_ms if config.cleanup_policy.compact => delay_ms.min(config.segment_ms),
+        // Small segments wait for further ones.
+        delay_ms => delay_ms.min(MergeLimits::span_ms(config.segment_ms, config.retention_ms)),
+    };
     let [writes, reads] = monthly_requests(
         all.len(),
         delay_ms,

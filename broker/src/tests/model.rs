@@ -26,6 +26,7 @@ mod idle_groups;
 mod idle_partitions;
 mod in_sync_replicas;
 mod invariants;
+mod joined_uploads;
 mod late_commits;
 mod leadership;
 mod maintenance;

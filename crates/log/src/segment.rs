@@ -195,6 +195,16 @@ impl Segment {
         self.offset_index.len() >= bytes / 8 || self.time_index.len() + 1 >= bytes / 12
     }
 
+    /// Returns the time at which the segment starts: the oldest known timestamp of its first batch, or
+    /// its first append if no record has a timestamp.
+    pub(crate) fn oldest_timestamp(&self) -> i64 {
+        if self.max_timestamp >= 0 {
+            self.first_timestamp.min(self.base_timestamp)
+        } else {
+            self.first_append_ms
+        }
+    }
+
     /// Returns the timestamp for time-based retention: the maximum timestamp, or the modification
     /// time if there is none (L-30).
     pub(crate) fn largest_timestamp(&self) -> i64 {

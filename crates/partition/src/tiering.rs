@@ -4,12 +4,13 @@ pub mod disk;
 pub mod leaving;
 mod plan;
 mod progress;
+pub mod sealed;
 mod state;
 mod step;
 
 pub use plan::{
-    droppable_end, is_due, is_gap_expected, is_segment_due, is_upload_due, missing_offsets,
-    must_expire_first, next_step,
+    droppable_end, is_due, is_gap_expected, is_upload_due, missing_offsets, must_expire_first,
+    next_step,
 };
 pub use progress::{Position, Progress, SweepStage};
 pub use state::{ChainState, LogState, Settings, State, Untiered};

@@ -2,6 +2,7 @@
 //! decision and its step.
 
 use strandline_partition::Now;
+use strandline_partition::tiering::sealed::{self, Segment};
 use strandline_partition::tiering::{
     self as plan, ChainState, Expiry, LogState, Progress, State, Step, SweepStage, Untiered, Upload,
 };
@@ -162,9 +163,13 @@ impl Turn {
     ) -> Option<()> {
         let from = len(plan.from);
         let now_ms = storage.now.wall_ms;
-        let segment_end = broker.disk.segment_end(from);
-        let end = segment_end.unwrap_or(usize::MAX).min(len(plan.limit));
-        if plan.accepts(plan.from, Some(end) == segment_end) {
+        let segments = segments_from(broker, storage.topic, from);
+        let Some(joined) = sealed::join(&storage.topic.settings, &plan, &segments, now_ms) else {
+            return Some(());
+        };
+        let end = len(joined.end.min(plan.limit));
+        let ends_segment = broker.disk.segment_end(end - 1) == Some(end);
+        if plan.accepts(plan.from, ends_segment) {
             let append = |bucket: &mut Bucket| {
                 let expiry = Expiry {
                     log_start: 0,
@@ -180,7 +185,7 @@ impl Turn {
                 .bucket
                 .commit(&self.chain, self.epoch, append)
                 .then_some(())?;
-            self.progress(broker)?.uploaded(Some(end) == segment_end);
+            self.progress(broker)?.uploaded(ends_segment);
             self.turn.has_uploaded = true;
         }
         Some(())
@@ -235,8 +240,29 @@ impl Turn {
             largest_timestamp: first.last().map_or(0, timestamp),
             first_bytes: bytes(first.len()),
             newer_bytes: bytes(waiting.len() - first.len()),
+            segments: segments_from(broker, topic, from).len(),
+            span_ms: waiting.last().map_or(0, timestamp) - waiting.first().map_or(0, timestamp),
         };
         state.observe(self.progress(broker)?, now.wall_ms);
         Some(state)
     }
+}
+
+fn segments_from(broker: &Broker, topic: &Topic, mut from: usize) -> Vec<Segment> {
+    let log = &broker.disk.log;
+    let mut segments = Vec::new();
+    while from < log.len() {
+        let sealed_end = broker.disk.segment_end(from);
+        let end = sealed_end.unwrap_or(usize::MAX).min(log.len());
+        segments.push(Segment {
+            next_offset: offset(end),
+            bytes: (end - from) as u64 * topic.record_bytes,
+            is_sealed: sealed_end.is_some(),
+            has_timestamps: true,
+            oldest_timestamp: timestamp(&log[from]),
+            largest_timestamp: timestamp(&log[end - 1]),
+        });
+        from = end;
+    }
+    segments
 }

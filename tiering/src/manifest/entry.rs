@@ -10,6 +10,8 @@ use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_epochs, 
 
 const HAS_ABORTED: u8 = 1;
 const CONTIGUOUS: u8 = 2;
+/// Marks the entry of a merged segment, which is never merged again.
+pub(crate) const MERGED_TAG: u16 = 1;
 /// The location of an object below the prefix of the same partition in another cluster.
 const BORROWED: u16 = 1;
 /// Tag of the field with that cluster's id.

@@ -18,7 +18,7 @@ use super::uploader::{Uploader, check_not_swept};
 use crate::compaction::new_segment::NewSegment;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
-use crate::manifest::{Manifest, PendingDelete, SegmentEntry};
+use crate::manifest::{MERGED_TAG, Manifest, PendingDelete, SegmentEntry};
 use crate::segment_object::SegmentTail;
 use crate::upload::{SegmentCopier, Written};
 
@@ -27,8 +27,6 @@ const SMALL_BYTES: u64 = 1 << 20;
 /// If the limits allow fewer segments, a merge costs about as many requests as it saves.
 const MIN_SEGMENTS: usize = 4;
 const PARALLEL_READS: usize = 8;
-/// Marks the entry of a merged segment, which is never merged again.
-pub(super) const MERGED_TAG: u16 = 1;
 
 /// The limits of a merged segment. Retention deletes whole segments, so they must stay small enough.
 #[derive(Debug, Clone, Copy)]

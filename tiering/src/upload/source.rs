@@ -31,6 +31,10 @@ pub trait SegmentSource: Send + Sync + 'static {
     fn is_local_log(&self) -> bool {
         false
     }
+    /// Returns `false` if the range already covers as much time as a merged object.
+    fn may_be_merged(&self) -> bool {
+        true
+    }
     /// Returns how the upload joins and compresses the batches, if it does.
     fn recompression(&self) -> Option<Recompression> {
         None
@@ -74,6 +78,10 @@ impl<S: SegmentSource> SegmentSource for Recompressed<S> {
         self.0.is_local_log()
     }
 
+    fn may_be_merged(&self) -> bool {
+        self.0.may_be_merged()
+    }
+
     fn recompression(&self) -> Option<Recompression> {
         Some(self.1)
     }
@@ -106,6 +114,9 @@ impl SegmentSource for WithProducers {
     }
     fn is_local_log(&self) -> bool {
         self.0.is_local_log()
+    }
+    fn may_be_merged(&self) -> bool {
+        self.0.may_be_merged()
     }
     fn recompression(&self) -> Option<Recompression> {
         self.0.recompression()

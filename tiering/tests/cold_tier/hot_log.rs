@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use strandline_log::{LogConfig, LogDir, LogDirOptions, TailBudget};
 use strandline_records::Compression;
+use strandline_tiering::{JoinedRange, SegmentSource};
 use strandline_types::{BrokerId, TopicName, TopicPartition};
 
 use crate::support::{Spec, batch, id, lead, small, stores, tier};
@@ -78,5 +79,50 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
         let (snapshot, _) = partition.producers().state_at(end).await.unwrap().unwrap();
         assert!(!snapshot.is_empty());
     }
+    logs.close().unwrap();
+}
+
+// S-4, S-8
+#[test]
+fn a_joined_range_reads_like_its_segments() {
+    let dir = tempfile::tempdir().unwrap();
+    let tail = TailBudget::new(1 << 20);
+    let logs = LogDir::open(dir.path(), LogDirOptions::new("cluster", BrokerId(1), tail)).unwrap();
+    let config = LogConfig {
+        segment_bytes: 300,
+        remote: true,
+        ..LogConfig::default()
+    };
+    let name = TopicPartition::new(TopicName::new("flights").unwrap(), 0);
+    let log = logs.create_log(name, id(0).topic_id, config).unwrap();
+    let mut batches = Vec::new();
+    for at in 0..12 {
+        let mut stored = batch(0, Spec::plain(1, 20, at));
+        let epoch = at as i32 / 5;
+        let appender = log.appender();
+        appender.append_as_leader(stored.clone(), epoch, 0).unwrap();
+        stored.set_offset_and_epoch(at, epoch);
+        batches.push(stored.to_bytes());
+    }
+    while log.written_end_offset() < 12 {
+        std::thread::yield_now();
+    }
+    assert!(log.segments().count() > 3);
+    let range = JoinedRange::of(&log, 1, 12, true).unwrap().unwrap();
+    let expected = batches[1..].concat();
+    assert_eq!(range.size_in_bytes(), expected.len() as u64);
+    for start in (0..expected.len()).step_by(7) {
+        for end in (start..=expected.len()).rev().step_by(31) {
+            let mut read = vec![0; end - start];
+            range.read_at(start as u64, &mut read).unwrap();
+            assert_eq!(read, expected[start..end]);
+        }
+    }
+    let epochs = range.leader_epochs().into_iter();
+    let epochs = Vec::from_iter(epochs.map(|start| (start.epoch, start.start_offset)));
+    assert_eq!(epochs, [(0, 1), (1, 5), (2, 10)]);
+    let sealed = JoinedRange::of(&log, 1, 12, false).unwrap().unwrap();
+    assert_eq!(sealed.next_offset(), log.segments().active_base_offset());
+    assert!(sealed.ends_segment() && !range.ends_segment());
     logs.close().unwrap();
 }

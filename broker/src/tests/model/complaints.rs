@@ -200,7 +200,11 @@ async fn k7_leader_reports_a_purge_until_it_has_tiered_records_again() {
 
 #[tokio::test]
 async fn x1_only_sealed_untiered_segments_are_a_backlog() {
-    let world = world_of(KEEP_LOCAL).await;
+    let world = world_of(Setup {
+        segment_bytes: plain_record().len() as u64,
+        ..KEEP_LOCAL
+    })
+    .await;
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
     assert_eq!(outage::backlog_bytes(&partition), 0);

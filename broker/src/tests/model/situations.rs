@@ -10,7 +10,7 @@ use futures::poll;
 use parking_lot::Mutex;
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_hosting::tiering::lag;
-use strandline_hosting::{Appender, Leader, tiering};
+use strandline_hosting::{Appender, Leader, LedPartition, tiering};
 use strandline_metadata::FeatureUpdate;
 use strandline_node::features::TRANSACTION_VERSION;
 use strandline_records::{BatchBuilder, Compression};
@@ -63,6 +63,10 @@ pub(super) async fn tier_all(world: &World, topic: usize) -> Option<Offset> {
     let partition = world.partition(topic);
     partition.log.appender().roll(world.now_ms()).unwrap();
     world.wait_until_sealed(topic);
+    // A small segment would wait for further records.
+    if let Some(led) = LedPartition::of(&partition) {
+        led.seal_and_upload(Offset::MAX);
+    }
     let io = &world.broker().io;
     while tiering::take_one_turn(&partition, io).await.unwrap() {}
     lag::highest_tiered_offset(&partition)

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use strandline_log::LogRange;
 use strandline_partition::work::Kind;
-use strandline_tiering::{RemotePartition, SegmentSource};
+use strandline_tiering::{JoinedRange, RemotePartition, SegmentSource};
 
 use super::table::Table;
 use crate::partition::Partition;
 
-const MAX_BYTES: usize = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 const MAX_WAIT: Duration = Duration::from_secs(1);
 /// After a timeout, the broker's uploads wait for no table during this time.
 const PAUSE_MS: i64 = 20_000;
@@ -22,13 +21,14 @@ const PAUSE_MS: i64 = 20_000;
 pub(crate) async fn convert(
     partition: &Partition,
     remote: &RemotePartition,
-    range: &LogRange,
+    range: &JoinedRange,
 ) -> Option<impl Send + use<>> {
     let table: Arc<Table> = partition.memory(Kind::Table)?.downcast().ok()?;
     let shared = &table.shared;
     let clock = &table.shared.host.clock;
     let is_paused = clock.monotonic_ms() < shared.slow_until_ms.load(Relaxed);
-    if range.slice.len > MAX_BYTES || is_paused || partition.failure(Kind::Table).is_some() {
+    let bytes = range.size_in_bytes();
+    if bytes > MAX_BYTES || is_paused || partition.failure(Kind::Table).is_some() {
         return None;
     }
     let mut worker = Arc::clone(&table.worker)
@@ -36,7 +36,7 @@ pub(crate) async fn convert(
         .ok()
         .filter(|worker| worker.is_leader())?;
     let source = range.clone();
-    let mut batches = vec![0; range.slice.len];
+    let mut batches = vec![0; bytes as usize];
     let batches = shared
         .host
         .io
@@ -46,7 +46,7 @@ pub(crate) async fn convert(
         .ok()?;
     let work = Box::pin(worker.convert_ahead(
         remote,
-        range.base_offset..range.next_offset,
+        range.base_offset()..range.next_offset(),
         batches.into(),
     ));
     match clock.timeout(MAX_WAIT, work).await {

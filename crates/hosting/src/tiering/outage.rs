@@ -45,7 +45,7 @@ pub fn backlog_bytes(partition: &Partition) -> u64 {
     let from = tiered_end(partition);
     let settings = snapshot::settings(partition);
     let untiered = snapshot::untiered(log, from);
-    if !plan::is_segment_due(
+    if !plan::sealed::is_segment_due(
         &settings,
         &untiered,
         log.disk().is_full(),

@@ -7,10 +7,11 @@ use std::path::Path;
 use strandline_env::Clock;
 use strandline_log::Log;
 use strandline_partition::Now;
+use strandline_partition::tiering::sealed::Segment;
 use strandline_partition::tiering::{
     self as plan, ChainState, LogState, Progress, Settings, State, Untiered,
 };
-use strandline_tiering::RemotePartition;
+use strandline_tiering::{MergeLimits, RemotePartition};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
@@ -130,6 +131,12 @@ pub(super) fn settings(partition: &Partition) -> Settings {
     let (topic_id, index) = partition.identity();
     let retention = partition.settings().bucket_retention();
     let has_class = topic.strandline_tier_storage_class != "none";
+    let log = partition.log.config();
+    // Compaction takes whole objects.
+    let max_span_ms = match topic.cleanup_policy.compact {
+        true => topic.max_compaction_lag_ms,
+        false => i64::MAX,
+    };
     Settings {
         remote_storage_enable: topic.remote_storage_enable,
         may_have_chain: partition.settings().may_have_chain(),
@@ -137,6 +144,10 @@ pub(super) fn settings(partition: &Partition) -> Settings {
         remote_log_delete_on_disable: topic.remote_log_delete_on_disable,
         is_cheap: topic.strandline_tier_cheap_defaults_enable,
         is_deleting: topic.cleanup_policy.delete,
+        is_compacted: topic.cleanup_policy.compact,
+        segment_bytes: log.segment_bytes,
+        span_ms: MergeLimits::span_ms(topic.segment_ms, topic.retention_ms).min(max_span_ms),
+        min_expired_bytes: log.min_expired_roll_bytes,
         retention_ms: retention.ms,
         retention_bytes: retention.bytes,
         local_retention_ms: topic.local_retention_ms,
@@ -196,7 +207,26 @@ pub(super) fn untiered(log: &Log, from: Offset) -> Untiered {
         largest_timestamp: waiting.first_largest_timestamp,
         first_bytes: waiting.first_bytes,
         newer_bytes: waiting.bytes - waiting.first_bytes,
+        segments: waiting.segments,
+        span_ms: waiting.span_ms,
     }
+}
+
+/// Describes the segments that have records from `from` on.
+pub(super) fn segments_from(log: &Log, from: Offset) -> Vec<Segment> {
+    let statuses = log.segments().statuses();
+    let sealed = statuses.len().saturating_sub(1);
+    let each = statuses.into_iter().enumerate();
+    each.filter(|(_, status)| status.next_offset > from && status.bytes > 0)
+        .map(|(at, status)| Segment {
+            next_offset: status.next_offset,
+            bytes: status.bytes,
+            is_sealed: at < sealed,
+            has_timestamps: status.has_timestamps,
+            oldest_timestamp: status.first_timestamp,
+            largest_timestamp: status.largest_timestamp,
+        })
+        .collect()
 }
 
 pub(crate) fn now(clock: &Clock) -> Now {

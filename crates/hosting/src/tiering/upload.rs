@@ -1,15 +1,17 @@
-//! Uploads the next ranges of a partition's log, and handles damaged batches. Rules: K-4, K-6, S-1, S-49.
+//! Uploads the next ranges of a partition's log, and handles damaged batches. Rules: K-4, K-6, S-1, S-8, S-49.
 
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::{Parallelism, Pool};
-use strandline_log::{CorruptRange, Damage, LogError, LogRange};
+use strandline_log::{CorruptRange, Damage, LogError};
 use strandline_partition::tiering::Upload;
+use strandline_partition::tiering::sealed::{self, Joined};
 use strandline_records::Recompression;
 use strandline_tiering::{
-    ExpireWithUpload, Recompressed, RemotePartition, SegmentSource, Staged, TieringError,
+    ExpireWithUpload, JoinedRange, Recompressed, RemotePartition, SegmentSource, Staged,
+    TieringError,
 };
 use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
@@ -21,7 +23,7 @@ use crate::tiering::{entry, gaps, snapshot};
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
 pub(super) const LARGE_BYTES: u64 = 4 << 20;
 /// This much data fills a connection with a part.
-const PART_BYTES: usize = 64 << 20;
+const PART_BYTES: u64 = 64 << 20;
 /// A larger batch hardly compresses better, and a seek must decompress all of it.
 const JOINED_BATCH_BYTES: usize = 256 << 10;
 
@@ -55,13 +57,14 @@ impl Uploader<'_> {
                 self.upload_whole(plan.limit).await
             };
         }
-        let range = self.range(plan.from, plan.limit).await?;
-        let Some(range) = range.filter(|range| plan.accepts(range.base_offset, range.ends_segment))
+        let range = self.range(plan).await?;
+        let Some(range) =
+            range.filter(|range| plan.accepts(range.base_offset(), range.ends_segment()))
         else {
             return Ok(0);
         };
-        let ends_segment = range.ends_segment;
-        let ranges = self.with_backlog(range.clone(), plan.limit).await;
+        let ends_segment = range.ends_segment();
+        let ranges = self.with_backlog(range.clone(), plan).await;
         match self.upload(&range, &ranges[1..], plan.limit, expiry).await {
             // An earlier upload of this range may have succeeded although it returned an error. If
             // the reloaded manifest has not advanced, the overlap is a permanent error.
@@ -118,9 +121,9 @@ impl Uploader<'_> {
         let mut from = offsets.start;
         let limit = offsets.end;
         while from < limit
-            && let Some(range) = self.range(from, limit).await?
+            && let Some(range) = self.range(Upload::of_all(from..limit)).await?
         {
-            from = range.next_offset;
+            from = range.next_offset();
             staged.push(
                 self.remote
                     .replacer()
@@ -134,7 +137,7 @@ impl Uploader<'_> {
             .ok_or(TieringError::SegmentsChanged)
     }
 
-    fn source(&self, range: LogRange) -> Arc<dyn SegmentSource> {
+    fn source(&self, range: JoinedRange) -> Arc<dyn SegmentSource> {
         let config = self.partition.config();
         if config.strandline_cold_compression != "zstd" {
             return Arc::new(range);
@@ -153,25 +156,31 @@ impl Uploader<'_> {
     }
 
     /// Adds the whole segments that follow `first`.
-    async fn with_backlog(&self, first: LogRange, limit: Offset) -> Vec<LogRange> {
+    async fn with_backlog(&self, first: JoinedRange, plan: Upload) -> Vec<JoinedRange> {
         let config = self.partition.config();
         // With a copy lag, the later segments may not be due yet.
         let are_due = config.remote_copy_lag_ms == 0 || config.remote_copy_lag_bytes == 0;
-        let mut from = first.next_offset;
-        let mut bytes = first.slice.len;
+        let mut from = first.next_offset();
+        let mut bytes = first.size_in_bytes();
         let mut ranges = vec![first];
         // An error shows again when its range is the first.
         while are_due
             && ranges.len() < self.max_ranges
-            && bytes < PART_BYTES * Parallelism::get().upload_connections
-            && from < limit
-            && let Ok(Some(next)) = self.range(from, limit).await
-            && next.ends_segment
-            && next.base_offset == from
-            && next.slice.len as u64 >= LARGE_BYTES
+            && bytes < PART_BYTES * Parallelism::get().upload_connections as u64
+            && from < plan.limit
+            && let Ok(Some(next)) = self
+                .range(Upload {
+                    from,
+                    is_late: false,
+                    ..plan
+                })
+                .await
+            && next.ends_segment()
+            && next.base_offset() == from
+            && next.size_in_bytes() >= LARGE_BYTES
         {
-            from = next.next_offset;
-            bytes += next.slice.len;
+            from = next.next_offset();
+            bytes += next.size_in_bytes();
             ranges.push(next);
         }
         ranges
@@ -188,15 +197,31 @@ impl Uploader<'_> {
         })
     }
 
-    async fn range(&self, from: Offset, limit: Offset) -> Result<Option<LogRange>, TieringError> {
+    fn join(&self, plan: &Upload) -> Option<Joined> {
+        let settings = snapshot::settings(self.partition);
+        let segments = snapshot::segments_from(&self.partition.log, plan.from);
+        sealed::join(&settings, plan, &segments, self.now_ms)
+    }
+
+    /// Returns the records of the plan's first object.
+    async fn range(&self, plan: Upload) -> Result<Option<JoinedRange>, TieringError> {
+        let Some(joined) = self.join(&plan) else {
+            return Ok(None);
+        };
         let log = Arc::clone(&self.partition.log);
-        on_disk(self.io, move || LogRange::of(&log, from, limit)).await
+        let limit = plan.limit.min(joined.end);
+        let open = move || JoinedRange::of(&log, plan.from, limit, plan.is_late);
+        let mut range = on_disk(self.io, open).await?;
+        if let Some(range) = &mut range {
+            range.may_be_merged = joined.may_be_merged;
+        }
+        Ok(range)
     }
 
     async fn upload(
         &self,
-        first: &LogRange,
-        following: &[LogRange],
+        first: &JoinedRange,
+        following: &[JoinedRange],
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
     ) -> Result<(), TieringError> {
@@ -244,12 +269,8 @@ impl Uploader<'_> {
             end.unwrap_or(0).max(plan.from)
         }
         .max(log.local_log_start_offset());
-        let next = log
-            .segments()
-            .statuses()
-            .into_iter()
-            .map(|segment| segment.next_offset)
-            .find(|next_offset| *next_offset > base && !is_whole);
+        let joined = self.join(&Upload { from: base, ..plan });
+        let next = joined.map(|joined| joined.end).filter(|_| !is_whole);
         let left = disk::repair(partition, self.io, base..next.unwrap_or(plan.limit)).await;
         let left = left.map_err(|error| TieringError::Source(io::Error::other(error)))?;
         let first = left
@@ -268,7 +289,7 @@ impl Uploader<'_> {
         };
         let from = from.max(base);
         if from > base
-            && let Some(intact) = self.range(base, from).await?
+            && let Some(intact) = self.range(Upload::of_all(base..from)).await?
         {
             self.upload(&intact, &[], from, None).await?;
         }
@@ -278,9 +299,9 @@ impl Uploader<'_> {
             "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
         );
         gaps::record(partition, self.remote, from..to, self.epoch).await?;
-        partition.with_progress(self.epoch, |progress| {
-            progress.uploaded(Some(to) == next && to <= log.segments().active_base_offset())
-        });
+        let mut later = snapshot::segments_from(log, from).into_iter();
+        let ends_segment = later.any(|segment| segment.is_sealed && segment.next_offset == to);
+        partition.with_progress(self.epoch, |progress| progress.uploaded(ends_segment));
         Ok(1)
     }
 }

@@ -20,6 +20,10 @@ pub struct LogSuffix {
     pub first_bytes: u64,
     /// The timestamp from which local retention measures the age of that segment.
     pub first_largest_timestamp: i64,
+    /// The number of the segments that reach beyond the offset.
+    pub segments: usize,
+    /// The time that their timestamps cover, in ms.
+    pub span_ms: i64,
 }
 
 /// Describes a local segment.
@@ -33,7 +37,9 @@ pub struct SegmentStatus {
     pub first_append_ms: i64,
     /// Whether it contains the marker of an aborted transaction.
     pub has_aborts: bool,
-    /// The oldest known timestamp of its first batch, or -1.
+    /// Whether one of its records has a timestamp.
+    pub has_timestamps: bool,
+    /// The oldest known timestamp of its first batch, or -1. Without timestamps, its first append.
     pub first_timestamp: i64,
     /// The timestamp from which retention measures its age.
     pub largest_timestamp: i64,
@@ -81,7 +87,8 @@ impl LogSegments {
                 bytes: segment.size,
                 first_append_ms: segment.first_append_ms,
                 has_aborts: segment.has_aborts,
-                first_timestamp: segment.first_timestamp.min(segment.base_timestamp),
+                has_timestamps: segment.max_timestamp >= 0,
+                first_timestamp: segment.oldest_timestamp(),
                 largest_timestamp: segment.largest_timestamp(),
             })
             .collect()
@@ -95,9 +102,15 @@ impl LogSegments {
             ..LogSuffix::default()
         };
         let has_records = offset < self.local.offsets.log_end();
+        let mut oldest_ms = i64::MAX;
+        let mut newest_ms = i64::MIN;
         for segment in state.segments.from(offset) {
             if has_records && segment.size > 0 {
                 suffix.bytes += segment.size;
+                suffix.segments += 1;
+                oldest_ms = oldest_ms.min(segment.oldest_timestamp());
+                newest_ms = newest_ms.max(segment.largest_timestamp());
+                suffix.span_ms = newest_ms.saturating_sub(oldest_ms);
                 if suffix.first_append_ms.is_none() {
                     suffix.first_append_ms = Some(segment.first_append_ms);
                     suffix.first_base = segment.base_offset;

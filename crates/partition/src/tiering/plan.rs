@@ -2,7 +2,7 @@
 //!
 //! | records are | if | see |
 //! |---|---|---|
-//! | uploaded | they are stable, and their segment is sealed, they have waited too long, or a disk or a cut demands them | `upload` |
+//! | uploaded | they are stable, and their sealed segments are due, they have waited too long, or a disk or a cut demands them | `upload`, `sealed.rs` |
 //! | sealed early | their disks have cost as much as their upload will | `roll` |
 //! | deleted from the bucket | they are below the log start, too old or too many | `expire` |
 //! | | the topic's own settings end its tiering, and no replica needs the bucket | `purge` |
@@ -18,14 +18,13 @@ use strandline_types::Offset;
 
 use crate::periodic::Now;
 use crate::tiering::progress::SweepStage;
-use crate::tiering::state::{ChainState, LogState, Settings, State, Untiered};
+use crate::tiering::sealed::{ROLL_BYTE_MS, is_past_copy_lag, is_segment_due};
+use crate::tiering::state::{ChainState, LogState, Settings, State};
 use crate::tiering::step::{Expiry, Obstacle, Step, Turn, Upload};
 
 /// A record may seem to arrive this far in the future without a change of the clock.
 const CLOCK_SLACK_MS: i64 = 1000;
 const DAY_MS: i64 = 86_400_000;
-/// 32 MiB-hours. At list prices, three disks have then cost about as much as an upload's requests.
-const ROLL_BYTE_MS: u64 = (32 << 20) * 3_600_000;
 
 type Rule = fn(&State, &ChainState, Now) -> Option<Step>;
 
@@ -251,10 +250,14 @@ fn roll(state: &State, _: &ChainState, now: Now) -> Option<Step> {
 fn upload(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
     let settings = &state.settings;
     let log = &state.log;
+    let untiered = &state.untiered;
     let is_late = has_waited_too_long(state, now);
     let is_due = is_late
         || state.is_demanded()
-        || is_segment_due(settings, &state.untiered, log.is_disk_full, now.wall_ms);
+        || is_segment_due(settings, untiered, log.is_disk_full, now.wall_ms)
+        || state.pressures.is_above_watermark
+            && untiered.is_sealed
+            && is_past_copy_lag(settings, untiered, now.wall_ms);
     if settings.remote_log_copy_disable || !is_due {
         return None;
     }
@@ -289,38 +292,6 @@ fn has_waited_too_long(state: &State, now: Now) -> bool {
     let is_late =
         |since_ms| !(-CLOCK_SLACK_MS..=delay_ms).contains(&now.wall_ms.saturating_sub(since_ms));
     delay_ms > 0 && state.progress.waiting_since_ms().is_some_and(is_late)
-}
-
-/// Returns `true` if the first un-tiered segment is sealed, and `remote.copy.lag.ms` and
-/// `remote.copy.lag.bytes` do not delay it (KIP-1241). Either limit ends the delay.
-pub fn is_segment_due(
-    settings: &Settings,
-    untiered: &Untiered,
-    is_disk_full: bool,
-    now_ms: i64,
-) -> bool {
-    // A delay never outlasts the local retention.
-    let is_reached = |lag: i64, local_retention: i64, actual: i64| {
-        let limit = [lag, local_retention]
-            .into_iter()
-            .filter(|limit| *limit >= 0)
-            .min()?;
-        Some(limit == 0 || actual >= limit)
-    };
-    let age_ms = now_ms.saturating_sub(untiered.largest_timestamp);
-    let bytes = i64::try_from(untiered.newer_bytes).unwrap_or(i64::MAX);
-    let by_age = is_reached(
-        settings.remote_copy_lag_ms,
-        settings.local_retention_ms,
-        age_ms,
-    );
-    let by_size = is_reached(
-        settings.remote_copy_lag_bytes,
-        settings.local_retention_bytes,
-        bytes,
-    );
-    // Uploads are the only way to free a full disk.
-    untiered.is_sealed && (is_disk_full || by_age.max(by_size) != Some(false))
 }
 
 /// Returns the log start and the end that the chain may reach now.

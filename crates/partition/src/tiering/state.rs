@@ -44,6 +44,14 @@ pub struct Settings {
     pub is_cheap: bool,
     /// Whether `cleanup.policy` includes `delete`.
     pub is_deleting: bool,
+    /// Whether `cleanup.policy` includes `compact`.
+    pub is_compacted: bool,
+    /// `segment.bytes`.
+    pub segment_bytes: u64,
+    /// The time that the timestamps of joined segments may cover.
+    pub span_ms: i64,
+    /// `local.retention.ms` does not cause the upload of fewer bytes.
+    pub min_expired_bytes: u64,
     /// `retention.ms`.
     pub retention_ms: i64,
     /// `retention.bytes`.
@@ -103,6 +111,10 @@ pub struct Untiered {
     pub first_bytes: u64,
     /// Size of the later segments.
     pub newer_bytes: u64,
+    /// The number of all these segments.
+    pub segments: usize,
+    /// The time that their timestamps cover.
+    pub span_ms: i64,
 }
 
 /// The state of the manifest chain.

@@ -1,5 +1,7 @@
 //! The steps of tiering, and the turn in which a leader takes them.
 
+use std::ops::Range;
+
 use strandline_types::Offset;
 
 /// One piece of tiering work. `plan.rs` says when each is due.
@@ -43,7 +45,7 @@ pub enum Step {
     DeleteLocal(Offset),
 }
 
-/// An upload from an offset to the end of its segment, or to a limit.
+/// An upload from an offset to the end of a segment, or to a limit. `sealed.rs` chooses the segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Upload {
     /// The first offset.
@@ -99,6 +101,16 @@ pub struct Turn {
 }
 
 impl Upload {
+    /// Returns an upload that takes any part of these offsets at once.
+    pub fn of_all(offsets: Range<Offset>) -> Self {
+        Self {
+            from: offsets.start,
+            limit: offsets.end,
+            is_late: true,
+            retention_ms: None,
+        }
+    }
+
     /// Returns `true` if the range that the log has found should be uploaded. If its first records
     /// were deleted in the meantime, the next turn must handle that first.
     pub fn accepts(&self, base_offset: Offset, ends_segment: bool) -> bool {

@@ -37,6 +37,7 @@ mod tests {
     fn deletes_the_oldest_segments_and_no_more_than_needed() {
         let logs = [[10, 40, 5], [20, 30, 50]].map(|times| {
             let segment = |(next_offset, first_append_ms)| SegmentStatus {
+                has_timestamps: true,
                 first_timestamp: 0,
                 largest_timestamp: 0,
                 next_offset,

@@ -116,6 +116,23 @@ fn stable_records_are_uploaded_when_sealed_or_late() {
     }
 }
 
+// S-8
+#[test]
+fn a_small_sealed_segment_waits_for_the_delay_a_demand_or_the_watermark() {
+    let mut state = sealed();
+    state.settings.segment_bytes = 1000;
+    state.settings.local_retention_ms = -1;
+    state.settings.local_retention_bytes = -1;
+    state.untiered.first_append_ms = Some(NOW.wall_ms);
+    assert_eq!(work(&state), []);
+    assert_eq!(work_at(&state, after(5_001)), [upload_to(20, true)]);
+    state.pressures.is_above_watermark = true;
+    assert_eq!(work(&state), [upload_to(20, false)]);
+    state.pressures.is_above_watermark = false;
+    state.progress.demanded_end = 15;
+    assert_eq!(work(&state), [upload_to(20, true)]);
+}
+
 #[test]
 fn a_postponed_upload_names_its_obstacle() {
     let check = |change: fn(&mut State), obstacle| {
