@@ -17,10 +17,13 @@ SHORT = [
         ("switch_replication_path", "store_outage", "rebuild", "hours_pass"),
     ),
     (
-        ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
+        ("three_replicas", "compaction", *CLIENTS, "import", "acls", "short_segments"),
         ("flaky_store", "emptied_disk", "change_acls", "delete_records"),
     ),
-    (("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"), ("lower_retention", "crash", "burst")),
+    (
+        ("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks", "short_segments"),
+        ("lower_retention", "crash", "burst"),
+    ),
 ]
 
 

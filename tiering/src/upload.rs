@@ -108,7 +108,13 @@ impl SegmentCopier {
         };
         let key = self.keys.segment(&name);
         let options = self.options.for_size(source.size_in_bytes());
-        let writer = SegmentObjectWriter::new(options, self.topic_id, self.partition, base_offset);
+        let writer = SegmentObjectWriter::new(
+            options,
+            self.topic_id,
+            self.partition,
+            base_offset,
+            source.max_lateness_ms(),
+        );
         let bucket = Arc::clone(&self.bucket);
         let may_be_merged = source.may_be_merged();
         let summary = self
@@ -179,6 +185,7 @@ fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEnt
         block_bytes: footer.block_bytes,
         min_timestamp: footer.min_timestamp,
         max_timestamp: footer.max_timestamp,
+        record_times: summary.record_times,
         created_ms: now_ms,
         has_aborted: summary.has_aborted,
         contiguous: footer.contiguous,

@@ -33,10 +33,24 @@ impl TaggedFields {
         self.0.retain(|field| field.0 != tag);
     }
 
+    /// Removes a field that the caller keeps in its decoded form, and frees its memory.
+    pub(crate) fn take(&mut self, tag: u16) -> Option<Bytes> {
+        let value = self.get(tag)?.clone();
+        self.remove(tag);
+        self.0.shrink_to_fit();
+        Some(value)
+    }
+
     pub(crate) fn encode(&self, out: &mut BytesMut) {
-        out.put_u16(self.0.len() as u16);
-        for (tag, value) in &self.0 {
-            out.put_u16(*tag);
+        self.encode_with(None, out);
+    }
+
+    /// Also encodes a field that [`TaggedFields::take`] has removed.
+    pub(crate) fn encode_with(&self, taken: Option<(u16, &[u8])>, out: &mut BytesMut) {
+        out.put_u16((self.0.len() + usize::from(taken.is_some())) as u16);
+        let own = self.0.iter().map(|(tag, value)| (*tag, &value[..]));
+        for (tag, value) in own.chain(taken) {
+            out.put_u16(tag);
             out.put_u32(value.len() as u32);
             out.put_slice(value);
         }

@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use strandline_node::call::adapter::Fields;
+use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use strandline_wire::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use strandline_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest};
 
 use crate::client::{Client, RequestMode, Retry, To, string};
@@ -111,6 +114,56 @@ impl<'a, C: Client> Lookup<'a, C> {
         Ok(found)
     }
 
+    /// Returns the offsets that a read by time may skip, for each partition with a query. Kafka and
+    /// releases up to 0.5.0 ignore the queries, so the read then skips nothing.
+    pub async fn skips(
+        &self,
+        mut queries: BTreeMap<i32, SkipQuery>,
+    ) -> Result<BTreeMap<i32, Skips>> {
+        queries
+            .retain(|_, query| query.times != (i64::MIN..=i64::MAX) && !query.offsets.is_empty());
+        let mut found = BTreeMap::new();
+        let mut retry = Retry::default();
+        while !queries.is_empty()
+            && let Err(error) = Box::pin(self.add_skips(&queries, &mut found)).await
+        {
+            queries.retain(|index, _| !found.contains_key(index));
+            retry.after(error, self.client).await?;
+        }
+        Ok(found)
+    }
+
+    async fn add_skips(
+        &self,
+        queries: &BTreeMap<i32, SkipQuery>,
+        found: &mut BTreeMap<i32, Skips>,
+    ) -> Result<()> {
+        let places = self.places(|index| queries.contains_key(&index)).await?;
+        let fields = |index| {
+            BTreeMap::from_iter(queries.get(&index).map(|query| (SKIPS_TAG, query.encode())))
+        };
+        let mut results = Vec::new();
+        let accept = |_, response: Result<&ListOffsetsPartitionResponse>| {
+            results.push(response.map(|partition| {
+                let field = partition.unknown_tagged_fields.get(&SKIPS_TAG);
+                let skips = field.map(|field| Skips::decode(field)).unwrap_or_default();
+                found.insert(partition.partition_index, skips);
+            }));
+        };
+        ask_leaders(self.client, &places, EARLIEST, false, fields, accept).await;
+        worst(results)
+    }
+
+    async fn places(&self, is_wanted: impl Fn(i32) -> bool) -> Result<Vec<PartitionRoute<'a>>> {
+        let mut places = Vec::new();
+        for (broker, mut indexes) in self.by_leader().await? {
+            indexes.retain(|index| is_wanted(*index));
+            let route = Route { broker, epoch: -1 };
+            places.extend(indexes.into_iter().map(|index| (self.topic, index, route)));
+        }
+        Ok(places)
+    }
+
     /// Returns the offsets that are available soon. A report must also work during an outage.
     pub async fn available(&self, timestamp: i64) -> Offsets {
         let mut found = Offsets::new();
@@ -130,13 +183,8 @@ impl<'a, C: Client> Lookup<'a, C> {
 
     /// Adds the offsets that `found` lacks as they arrive, without retries.
     pub async fn fill_once(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
-        let mut places = Vec::new();
+        let places = self.places(|index| !found.contains_key(&index)).await?;
         let mut results = Vec::new();
-        for (broker, mut indexes) in self.by_leader().await? {
-            indexes.retain(|index| !found.contains_key(index));
-            let route = Route { broker, epoch: -1 };
-            places.extend(indexes.into_iter().map(|index| (self.topic, index, route)));
-        }
         let accept = |at: usize, offset: Result<Offset>| {
             results.push(offset.map(|offset| found.extend([(places[at].1, offset)])));
         };
@@ -152,6 +200,29 @@ pub async fn list_offsets(
     timestamp: i64,
     is_committed: bool,
     mut accept: impl FnMut(usize, Result<Offset>),
+) {
+    let accept = |at, response: Result<&ListOffsetsPartitionResponse>| {
+        accept(at, response.map(|partition| partition.offset));
+    };
+    ask_leaders(
+        client,
+        places,
+        timestamp,
+        is_committed,
+        |_| BTreeMap::new(),
+        accept,
+    )
+    .await;
+}
+
+/// Like [`list_offsets`], with the tagged `fields` for each partition's index.
+async fn ask_leaders(
+    client: &impl Client,
+    places: &[PartitionRoute<'_>],
+    timestamp: i64,
+    is_committed: bool,
+    fields: impl Fn(i32) -> Fields,
+    mut accept: impl FnMut(usize, Result<&ListOffsetsPartitionResponse>),
 ) {
     let mut by_leader = BTreeMap::<_, Vec<_>>::new();
     for (at, &(topic, index, Route { broker, epoch })) in places.iter().enumerate() {
@@ -170,6 +241,7 @@ pub async fn list_offsets(
                     .with_partition_index(index)
                     .with_current_leader_epoch(epoch)
                     .with_timestamp(timestamp)
+                    .with_unknown_tagged_fields(fields(index))
             });
             ListOffsetsTopic::default()
                 .with_name(string(same[0].0).into())
@@ -191,15 +263,15 @@ pub async fn list_offsets(
         }
         for (topic, index, _, at) in asked {
             let title = format!("partition {topic}-{index}");
-            let offset = match (&response, found.get(&(topic, index))) {
+            let result = match (&response, found.get(&(topic, index))) {
                 (Err(Error::NoLeader(_)), _) => Err(Error::NoLeader(title)),
                 (Err(error), _) => Err(error.clone()),
                 (_, Some(partition)) => {
-                    check(&title, partition.error_code, None).map(|()| partition.offset)
+                    check(&title, partition.error_code, None).map(|()| *partition)
                 }
                 (_, None) => Err(incomplete()),
             };
-            accept(at, offset);
+            accept(at, result);
         }
     }
 }

@@ -8,4 +8,4 @@ pub(crate) mod reader;
 
 pub use aborted::aborted_locally;
 pub use first_unread::find_first_unread;
-pub use lookup::list_offset;
+pub use lookup::{list_offset, offsets_outside};

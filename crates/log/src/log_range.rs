@@ -30,6 +30,8 @@ pub struct LogRange {
     pub ends_segment: bool,
     /// Leader epochs of the range; the first one begins at `base_offset`.
     pub leader_epochs: LeaderEpochs,
+    /// The greatest `Batch::max_lateness_ms`, if this broker has validated all the batches.
+    pub max_lateness_ms: Option<u64>,
     /// The batches.
     pub slice: FileSlice,
     log: Arc<Log>,
@@ -47,7 +49,7 @@ impl LogRange {
         let first = BatchWalk::new(&slice.file, slice.position, end, 0).next();
         let first = first.map_err(|e| LogError::corrupt(&*log.local.folder(), e.to_string()))?;
         let base_offset = first.map_or(from, |batch| batch.header.base_offset.min(from));
-        let (ends_segment, epochs) = {
+        let (ends_segment, epochs, lateness) = {
             let state = log.local.lock_state();
             let next = state.segments.floor(next_offset);
             let is_border = next.is_some_and(|(segment, _)| segment.base_offset == next_offset);
@@ -55,14 +57,17 @@ impl LogRange {
             (
                 is_border && state.writer_base >= next_offset,
                 state.epochs.history.clone(),
+                (state.segments.floor(base_offset)).map(|(segment, _)| segment.lateness.clone()),
             )
         };
-
+        let leader_epochs = epochs.between(base_offset, next_offset);
         Ok(Some(Self {
             base_offset,
             next_offset,
             ends_segment,
-            leader_epochs: epochs.between(base_offset, next_offset),
+            max_lateness_ms: lateness
+                .and_then(|known| known.of(base_offset..next_offset, &leader_epochs)),
+            leader_epochs,
             slice,
             log: Arc::clone(log),
         }))

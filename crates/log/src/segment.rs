@@ -1,5 +1,7 @@
 //! The in-memory state and file names of a segment.
 
+mod lateness;
+
 use std::path::{Path, PathBuf};
 
 use strandline_records::BatchHeader;
@@ -8,6 +10,7 @@ use strandline_types::{NO_TIMESTAMP, Offset, TimestampType};
 use crate::config::LogConfig;
 use crate::index::Index;
 use crate::offset_index::OffsetEntry;
+use crate::segment::lateness::Lateness;
 use crate::time_index::TimeEntry;
 use crate::transaction_index::AbortSum;
 
@@ -87,6 +90,7 @@ pub(crate) struct Segment {
     pub(crate) first_timestamp: i64,
     /// Timestamp of the first record. It is not stored, so a restart may leave `i64::MAX`.
     pub(crate) base_timestamp: i64,
+    pub(crate) lateness: Lateness,
     pub(crate) created_ms: i64,
     /// When the first batch arrived; meaningless while the segment is empty.
     pub(crate) first_append_ms: i64,
@@ -124,6 +128,7 @@ impl Segment {
             offset_of_max_timestamp: -1,
             first_timestamp: NO_TIMESTAMP,
             base_timestamp: i64::MAX,
+            lateness: Lateness::default(),
             created_ms: now_ms,
             first_append_ms: now_ms,
             modified_ms: now_ms,

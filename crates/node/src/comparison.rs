@@ -107,11 +107,7 @@ impl Differences {
 impl Comparison {
     /// Compares these offsets, which both sides must have.
     pub fn new(offsets: Range<Offset>, is_compacted: bool) -> Self {
-        let cursor = Cursor {
-            next: offsets.start,
-            end: offsets.end,
-            times: i64::MIN..=i64::MAX,
-        };
+        let cursor = Cursor::new(offsets.clone());
         Self {
             readers: [(cursor.clone(), VecDeque::new()), (cursor, VecDeque::new())],
             end: offsets.end,

@@ -1,11 +1,13 @@
 //! Selects the records that a consumer sees in a partition's fetch responses, without I/O.
 
 use std::collections::BTreeSet;
-use std::ops::{ControlFlow, RangeInclusive};
+use std::ops::{ControlFlow, Range, RangeInclusive};
 
 use strandline_records::{BatchError, EndTransactionMarker, Record, records, take_fetched};
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
+
+use crate::skips::Skips;
 
 /// The unread part of a partition.
 #[derive(Debug, Clone)]
@@ -16,12 +18,34 @@ pub struct Cursor {
     pub end: Offset,
     /// Producers choose the timestamps, so any record can be outside this range.
     pub times: RangeInclusive<i64>,
+    /// The offsets that have no record within `times`.
+    pub skips: Skips,
 }
 
 impl Cursor {
-    /// Returns the number of unread offsets.
+    /// Selects all records with these offsets.
+    pub fn new(offsets: Range<Offset>) -> Self {
+        Self::within(offsets, i64::MIN..=i64::MAX, Skips::default())
+    }
+
+    /// Selects the records with these offsets and times.
+    pub fn within(offsets: Range<Offset>, times: RangeInclusive<i64>, skips: Skips) -> Self {
+        Self {
+            next: skips.start_from(offsets.start),
+            end: offsets.end,
+            times,
+            skips,
+        }
+    }
+
+    /// Returns the number of offsets that must still be read.
     pub fn remaining(&self) -> u64 {
-        self.end.saturating_sub(self.next).max(0) as u64
+        self.skips.count_needed(self.next..self.end)
+    }
+
+    /// Moves to the first offset from `next` on that must be read.
+    pub fn seek(&mut self, next: Offset) {
+        self.next = self.skips.start_from(next);
     }
 
     /// Passes the wanted records to `emit` until that breaks, and advances. A response without records
@@ -37,7 +61,7 @@ impl Cursor {
         let mut aborted = BTreeSet::from_iter(
             aborted.map(|transaction| (transaction.producer_id.0, transaction.first_offset)),
         );
-        while self.remaining() > 0
+        while self.next < self.end
             && let Some(batch) = take_fetched(&mut bytes, max_decompressed_bytes)?
         {
             let header = batch.header();
@@ -59,7 +83,7 @@ impl Cursor {
                     if (self.next..self.end).contains(&record.offset)
                         && self.times.contains(&record.timestamp)
                     {
-                        self.next = record.offset + 1;
+                        self.seek(record.offset + 1);
                         if emit(record).is_break() {
                             return Ok(());
                         }
@@ -67,7 +91,7 @@ impl Cursor {
                 }
             }
             // Compaction may have removed the batch's last records.
-            self.next = self.next.max(header.next_offset());
+            self.seek(self.next.max(header.next_offset()));
         }
         Ok(())
     }
@@ -95,11 +119,7 @@ mod tests {
     }
 
     fn read(bytes: &[u8]) -> Result<(Vec<Offset>, Offset), BatchError> {
-        let mut cursor = Cursor {
-            next: 1,
-            end: 51,
-            times: 0..=9,
-        };
+        let mut cursor = Cursor::within(1..51, 0..=9, Skips::default());
         let mut seen = Vec::new();
         let data = PartitionData::default().with_records(Some(bytes.to_vec().into()));
         cursor.read(data, 100, &mut |record| {
@@ -107,6 +127,18 @@ mod tests {
             ControlFlow::Continue(())
         })?;
         Ok((seen, cursor.next))
+    }
+
+    #[test]
+    fn the_next_fetch_is_never_at_a_skipped_offset() {
+        let skips = Skips::decode(&Skips::encode(vec![0..50, 60..90]));
+        let mut cursor = Cursor::within(1..95, 0..=9, skips);
+        assert_eq!((cursor.next, cursor.remaining()), (50, 15));
+        let data = PartitionData::default().with_records(Some(compacted(50).into()));
+        cursor
+            .read(data, 100, &mut |_| ControlFlow::Continue(()))
+            .unwrap();
+        assert_eq!((cursor.next, cursor.remaining()), (90, 5));
     }
 
     #[test]

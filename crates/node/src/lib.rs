@@ -14,6 +14,7 @@ pub mod import_messages;
 pub mod location;
 mod registry;
 mod signal;
+pub mod skips;
 mod store;
 pub mod table_messages;
 pub mod text;

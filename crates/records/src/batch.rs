@@ -211,10 +211,18 @@ impl BatchHeader {
 
 /// A complete record batch. The header is a copy, so that the broker can update it. The record
 /// bytes are not copied and may still point into the receive buffer.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Eq)]
 pub struct Batch {
     head: [u8; BATCH_HEAD_BYTES],
     body: Bytes,
+    /// The number of bits in [`Batch::max_lateness_ms`], which fits into the struct's padding.
+    lateness_bits: Option<u8>,
+}
+
+impl PartialEq for Batch {
+    fn eq(&self, other: &Self) -> bool {
+        self.head == other.head && self.body == other.body
+    }
 }
 
 impl Batch {
@@ -233,6 +241,7 @@ impl Batch {
         Ok(Self {
             head,
             body: bytes.slice(BATCH_HEAD_BYTES..),
+            lateness_bits: None,
         })
     }
 
@@ -313,6 +322,25 @@ impl Batch {
         self.head[CRC..CRC + 4].copy_from_slice(&crc.to_be_bytes());
     }
 
+    /// Returns a limit for the time by which a record precedes the base timestamp. Only validation
+    /// finds it, and the header's maximum timestamp is then right too.
+    #[inline]
+    pub fn max_lateness_ms(&self) -> Option<u64> {
+        self.lateness_bits.map(|bits| !(u64::MAX << bits))
+    }
+
+    /// Notes the smallest timestamp of the records, which a walk under `header` has found.
+    #[inline]
+    pub(crate) fn with_min_timestamp(mut self, header: &BatchHeader, min_timestamp: i64) -> Self {
+        // With LogAppendTime, the walk has not seen the records' own timestamps.
+        let is_own = header.attributes.timestamp_type() == TimestampType::CreateTime;
+        let lateness_ms = header.base_timestamp.checked_sub(min_timestamp);
+        self.lateness_bits = lateness_ms
+            .filter(|_| is_own)
+            .map(|ms| (i64::BITS - ms.max(0).leading_zeros()) as u8);
+        self
+    }
+
     /// Builds a batch from a header and encoded records. The length and checksum in `header` are
     /// ignored and recomputed.
     pub fn build(header: &BatchHeader, body: Bytes) -> Self {
@@ -331,7 +359,11 @@ impl Batch {
         put(PRODUCER_EPOCH, &header.producer_epoch.to_be_bytes());
         put(BASE_SEQUENCE, &header.base_sequence.to_be_bytes());
         put(RECORD_COUNT, &header.record_count.to_be_bytes());
-        let mut batch = Self { head, body };
+        let mut batch = Self {
+            head,
+            body,
+            lateness_bits: None,
+        };
         let crc = batch.compute_crc();
         batch.head[CRC..CRC + 4].copy_from_slice(&crc.to_be_bytes());
         batch

@@ -17,6 +17,7 @@ mod recompress;
 mod record;
 #[cfg(test)]
 mod tests;
+mod times;
 mod validate;
 mod varint;
 mod walk;
@@ -31,6 +32,7 @@ pub use error::{BatchError, RecordFault};
 pub use fetched::take_fetched;
 pub use recompress::{Recompression, Recompressor};
 pub use record::{Record, Records, records};
+pub use times::{RecordTimes, TimesFinder};
 pub use validate::options::{CheckDepth, TargetCompression, ValidateOptions};
 pub use validate::{RejectKind, RejectedBatch, validate_produce};
 pub use varint::{put_varint, put_varlong, read_varint, read_varlong, varint_len, varlong_len};

@@ -61,12 +61,8 @@ pub fn validate_produce(
         })?;
         findings.reject_if_invalid()?;
         if findings.offsets_are_consecutive() {
-            return Ok(with_timestamps(
-                batch,
-                options,
-                findings.max_timestamp(),
-                now_ms,
-            ));
+            let batch = with_timestamps(batch, options, findings.max_timestamp(), now_ms);
+            return Ok(batch.with_min_timestamp(&header, findings.min_timestamp()));
         }
         findings = Findings::new(&header, options, now_ms);
     }

@@ -23,7 +23,7 @@ TOPICS: dict[str, dict[str, dict[str, object]]] = {
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")
 # These change the topic of the feature "table", so they need it.
 TABLE_SERVICES = ("iceberg", "registry")
-OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks", *TABLE_SERVICES)
+OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks", "short_segments", *TABLE_SERVICES)
 LAYOUTS = ("one_broker", "one_replica", "three_replicas")
 FEATURES = (*LAYOUTS, *OPTIONAL)
 
@@ -72,6 +72,8 @@ class Mix:
         topics = plain | {name: {**it} for feature in filter(self.has, TOPICS) for name, it in TOPICS[feature].items()}
         for name in topics.keys() & {ROWS, CHANGES} if self.has("iceberg") else ():
             topics[name]["strandline.table.iceberg.enable"] = "true"
+        for name in topics.keys() & {EVENTS, PACKED, ROWS} if self.has("short_segments") else ():
+            topics[name]["segment.ms"] = 1000
         if self.has("registry"):
             topics[ROWS]["strandline.table.value"] = "registry"
         return topics

@@ -130,6 +130,10 @@ pub(crate) mod tests {
             block_bytes: 4096,
             min_timestamp: base,
             max_timestamp: last,
+            record_times: (base % 20 == 0).then_some(strandline_records::RecordTimes {
+                min_ms: base - 1,
+                max_ms: last,
+            }),
             created_ms: 77,
             has_aborted: base % 2 == 0,
             contiguous: true,

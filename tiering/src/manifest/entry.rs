@@ -1,6 +1,7 @@
 //! Manifest entries for segments and for sealed lists.
 
 use bytes::{BufMut, BytesMut};
+use strandline_records::RecordTimes;
 use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset, is_cluster_id};
 use uuid::Uuid;
 
@@ -16,6 +17,8 @@ pub(crate) const MERGED_TAG: u16 = 1;
 const BORROWED: u16 = 1;
 /// Tag of the field with that cluster's id.
 const LENDER_TAG: u16 = 3;
+/// Tag of the bounds of the records' timestamps, in a segment and in a sealed pointer.
+const TIMES_TAG: u16 = 4;
 
 /// How a segment's records are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,6 +66,9 @@ pub struct SegmentEntry {
     pub min_timestamp: i64,
     /// Greatest timestamp in ms, -1 for none.
     pub max_timestamp: i64,
+    /// The true bounds of the records' timestamps. `None` for a gap, after an unreadable batch, and
+    /// if release 0.5.0 or an earlier one has written the object.
+    pub record_times: Option<RecordTimes>,
     /// When the segment was committed, in ms since the Unix epoch.
     pub created_ms: i64,
     /// Whether the segment contains abort markers. The object lists the aborted transactions.
@@ -128,6 +134,7 @@ impl SegmentEntry {
             block_bytes: 1,
             min_timestamp: NO_TIMESTAMP,
             max_timestamp: NO_TIMESTAMP,
+            record_times: None,
             created_ms: now_ms,
             has_aborted: false,
             contiguous: false,
@@ -181,7 +188,11 @@ impl SegmentEntry {
         out.put_u64(self.logical_bytes);
         out.put_i64(self.records.map_or(-1, |n| i64::try_from(n).unwrap_or(-1)));
         out.put_u16(self.location);
-        self.tagged.encode(out);
+        let times = self.record_times.map(encode_times);
+        let field = times
+            .as_ref()
+            .map(|times| (TIMES_TAG, times.as_flattened()));
+        self.tagged.encode_with(field, out);
     }
 
     pub(crate) fn decode(r: &mut Reader<'_>, version: FormatVersion) -> Result<Self, DecodeError> {
@@ -198,6 +209,7 @@ impl SegmentEntry {
             block_bytes: r.u32(what)?,
             min_timestamp: r.i64(what)?,
             max_timestamp: r.i64(what)?,
+            record_times: None,
             created_ms: r.i64(what)?,
             has_aborted: false,
             contiguous: false,
@@ -221,6 +233,8 @@ impl SegmentEntry {
             entry.records = u64::try_from(r.i64(what)?).ok();
             entry.location = r.u16(what)?;
             entry.tagged = TaggedFields::decode(r)?;
+            let times = entry.tagged.take(TIMES_TAG);
+            entry.record_times = times.and_then(|field| decode_times(&field));
         }
         if entry.location != 0 && entry.lender().is_none() {
             let text = format!("location {} is unknown", entry.location);
@@ -278,6 +292,22 @@ impl SealedPointer {
         self.count.saturating_sub(self.removed)
     }
 
+    /// Returns the bounds of the records' timestamps, if all its segments have them. They include
+    /// the segments that are no longer in the log.
+    pub fn record_times(&self) -> Option<RecordTimes> {
+        decode_times(self.tagged.get(TIMES_TAG)?)
+    }
+
+    /// Sets [`SealedPointer::record_times`] for a list of these segments.
+    pub(super) fn with_times_of(mut self, entries: &[SegmentEntry]) -> Self {
+        let union = |all: RecordTimes, entry: &SegmentEntry| Some(all.union(entry.record_times?));
+        if let Some(times) = entries.iter().try_fold(RecordTimes::EMPTY, union) {
+            self.tagged
+                .set(TIMES_TAG, encode_times(times).concat().into());
+        }
+        self
+    }
+
     pub(super) fn encode(&self, out: &mut BytesMut) {
         out.put_i64(self.base_offset);
         out.put_i64(self.last_offset);
@@ -317,4 +347,17 @@ impl SealedPointer {
             unwritten: None,
         })
     }
+}
+
+fn encode_times(times: RecordTimes) -> [[u8; 8]; 2] {
+    [times.min_ms, times.max_ms].map(i64::to_be_bytes)
+}
+
+fn decode_times(field: &[u8]) -> Option<RecordTimes> {
+    let mut r = Reader::new(field);
+    let what = "the records' timestamps";
+    Some(RecordTimes {
+        min_ms: r.i64(what).ok()?,
+        max_ms: r.i64(what).ok()?,
+    })
 }

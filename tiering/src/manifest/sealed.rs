@@ -21,7 +21,7 @@ use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, append_checksum};
 
 const MAGIC: &[u8; 8] = b"SLSEALED";
 /// Estimated memory per segment entry, in bytes.
-const SEGMENT_BYTES: usize = 320;
+const SEGMENT_BYTES: usize = 344;
 /// Minimum capacity of the cache, in segments.
 const MIN_CACHED_SEGMENTS: usize = 32_000;
 const MAX_GUESSED_SEGMENTS: usize = 100_000;
@@ -72,7 +72,7 @@ pub(crate) fn encode_sealed(
         tagged: TaggedFields::default(),
         unwritten: None,
     };
-    Some((pointer.with_first(first), bytes))
+    Some((pointer.with_times_of(entries).with_first(first), bytes))
 }
 
 /// Decodes a sealed list, and checks that it is the list that `pointer` describes.

@@ -1,9 +1,10 @@
 //! A read-only view of one manifest, which loads sealed lists on demand.
 
 use std::cmp::Reverse;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
+use strandline_records::RecordTimes;
 use strandline_types::{LeaderEpoch, Offset};
 
 use super::{Manifest, SealedLists, SealedPointer, SegmentEntry};
@@ -217,6 +218,42 @@ impl ManifestView {
             }
         }
         Ok(self.manifest.inline.iter().find(fits).cloned())
+    }
+
+    /// Returns the parts of `offsets` that are proven to have no record with one of the `times`, in
+    /// order (S-9). An unreadable sealed list proves nothing.
+    pub async fn offsets_outside(
+        &self,
+        times: &RangeInclusive<i64>,
+        offsets: Range<Offset>,
+    ) -> Vec<Range<Offset>> {
+        let mut outside = Vec::<Range<Offset>>::new();
+        let within = |base: Offset, last: Offset| {
+            base.max(offsets.start)..last.saturating_add(1).min(offsets.end)
+        };
+        let is_proof =
+            |known: Option<RecordTimes>| known.is_some_and(|known| known.excludes(times));
+        let mut add = |part: Range<Offset>| match outside.last_mut() {
+            _ if part.is_empty() => {}
+            Some(last) if last.end == part.start => last.end = part.end,
+            _ => outside.push(part),
+        };
+        let proven = |entry: &SegmentEntry| {
+            is_proof(entry.record_times).then(|| within(entry.base_offset, entry.last_offset))
+        };
+        for pointer in &self.manifest.sealed {
+            let part = within(pointer.base_offset, pointer.last_offset);
+            if part.is_empty() || is_proof(pointer.record_times()) {
+                add(part);
+            } else if let Ok(list) = self.lists.get(&self.keys, pointer).await {
+                live(pointer, &list)
+                    .iter()
+                    .filter_map(proven)
+                    .for_each(&mut add);
+            }
+        }
+        self.manifest.inline.iter().filter_map(proven).for_each(add);
+        outside
     }
 
     /// Returns the first segment with the greatest timestamp, ignoring segments that start before

@@ -1,7 +1,9 @@
 //! Validates the length, offsets and checksum of each batch before it is uploaded. This repeats the
 //! check at produce time (P-22). The input may arrive in pieces of any size.
 
-use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchHeader, EndTransactionMarker};
+use strandline_records::{
+    BATCH_HEAD_BYTES, Batch, BatchHeader, EndTransactionMarker, RecordTimes, TimesFinder,
+};
 use strandline_types::Offset;
 
 /// A complete, validated batch.
@@ -21,6 +23,7 @@ pub(super) struct BatchWalker {
     current: Option<(BatchHeader, usize, u32)>,
     /// The bytes of the current batch, if it may be a marker.
     marker: Vec<u8>,
+    times: TimesFinder,
     position: u64,
     next_offset: Offset,
 }
@@ -31,12 +34,13 @@ const CRC_START: usize = 21;
 const MAX_MARKER_BYTES: usize = 4096;
 
 impl BatchWalker {
-    pub(super) fn new(base_offset: Offset) -> Self {
+    pub(super) fn new(base_offset: Offset, max_lateness_ms: Option<u64>) -> Self {
         Self {
             head: [0; BATCH_HEAD_BYTES],
             head_len: 0,
             current: None,
             marker: Vec::new(),
+            times: TimesFinder::new(max_lateness_ms),
             position: 0,
             next_offset: base_offset,
         }
@@ -68,6 +72,7 @@ impl BatchWalker {
                         self.marker.extend_from_slice(now);
                     }
                     let crc = strandline_records::crc32c_append(crc, now);
+                    self.times.push(now);
                     if left > take {
                         self.current = Some((header, left - take, crc));
                     } else {
@@ -92,6 +97,7 @@ impl BatchWalker {
         if header.attributes.is_control() && header.size_in_bytes() <= MAX_MARKER_BYTES {
             self.marker.extend_from_slice(&self.head);
         }
+        self.times.begin(&header);
         let left = header.size_in_bytes() - BATCH_HEAD_BYTES;
         self.current = Some((header, left, crc32c::crc32c(&self.head[CRC_START..])));
         Ok(())
@@ -115,6 +121,11 @@ impl BatchWalker {
             position,
             may_abort,
         })
+    }
+
+    /// Returns the bounds of the records' timestamps, unless a batch has unreadable records.
+    pub(super) fn record_times(&self) -> Option<RecordTimes> {
+        self.times.times()
     }
 
     /// Returns the offset after the last batch. Fails if that batch is incomplete.

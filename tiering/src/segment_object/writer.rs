@@ -1,6 +1,7 @@
 //! Builds the indexes and footer of a segment object from a stream of batches.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use strandline_records::RecordTimes;
 use strandline_types::{NO_TIMESTAMP, Offset, TopicId};
 
 use super::crc;
@@ -54,6 +55,7 @@ pub(crate) struct SegmentSummary {
     /// Bytes of footer and trailer.
     pub(crate) footer_bytes: u64,
     pub(crate) seek_hints: Option<Bytes>,
+    pub(crate) record_times: Option<RecordTimes>,
 }
 
 /// Consumes the batches in pieces of any size, then produces the tail (the indexes and footer).
@@ -76,13 +78,14 @@ impl SegmentObjectWriter {
         topic_id: TopicId,
         partition: i32,
         base_offset: Offset,
+        max_lateness_ms: Option<u64>,
     ) -> Self {
         Self {
             options,
             topic_id,
             partition,
             base_offset,
-            walker: BatchWalker::new(base_offset),
+            walker: BatchWalker::new(base_offset, max_lateness_ms),
             index: IndexBuilder::new(options.index_interval_bytes, base_offset),
             blocks: BlockChecksums::new(options.block_bytes),
             log_bytes: 0,
@@ -191,6 +194,7 @@ impl SegmentObjectWriter {
             footer_crc,
             footer_bytes: end.len() as u64,
             seek_hints: SeekHints::encode(offsets, times, self.log_bytes, tolerance),
+            record_times: self.walker.record_times(),
         };
         Ok((tail.freeze(), summary))
     }

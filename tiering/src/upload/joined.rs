@@ -114,6 +114,11 @@ impl SegmentSource for JoinedRange {
         true
     }
 
+    fn max_lateness_ms(&self) -> Option<u64> {
+        self.parts()
+            .try_fold(0, |most, part| Some(part.max_lateness_ms?.max(most)))
+    }
+
     fn may_be_merged(&self) -> bool {
         self.may_be_merged
     }

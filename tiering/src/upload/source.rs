@@ -31,6 +31,10 @@ pub trait SegmentSource: Send + Sync + 'static {
     fn is_local_log(&self) -> bool {
         false
     }
+    /// Returns the greatest `Batch::max_lateness_ms` of the uploaded batches, if all have one.
+    fn max_lateness_ms(&self) -> Option<u64> {
+        None
+    }
     /// Returns `false` if the range already covers as much time as a merged object.
     fn may_be_merged(&self) -> bool {
         true
@@ -114,6 +118,9 @@ impl SegmentSource for WithProducers {
     }
     fn is_local_log(&self) -> bool {
         self.0.is_local_log()
+    }
+    fn max_lateness_ms(&self) -> Option<u64> {
+        self.0.max_lateness_ms()
     }
     fn may_be_merged(&self) -> bool {
         self.0.may_be_merged()

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use strandline_log::{LogConfig, LogDir, LogDirOptions, TailBudget};
-use strandline_records::Compression;
+use strandline_records::{
+    BatchBuilder, CheckDepth, Compression, TargetCompression, ValidateOptions, validate_produce,
+};
 use strandline_tiering::{JoinedRange, SegmentSource};
-use strandline_types::{BrokerId, TopicName, TopicPartition};
+use strandline_types::{BrokerId, TimestampType, TopicName, TopicPartition};
 
 use crate::support::{Spec, batch, id, lead, small, stores, tier};
 
@@ -124,5 +126,57 @@ fn a_joined_range_reads_like_its_segments() {
     let sealed = JoinedRange::of(&log, 1, 12, false).unwrap().unwrap();
     assert_eq!(sealed.next_offset(), log.segments().active_base_offset());
     assert!(sealed.ends_segment() && !range.ends_segment());
+    logs.close().unwrap();
+}
+
+// S-9
+#[test]
+fn a_range_knows_its_lateness_only_if_this_leader_has_validated_all_its_batches() {
+    let dir = tempfile::tempdir().unwrap();
+    let tail = TailBudget::new(1 << 20);
+    let logs = LogDir::open(dir.path(), LogDirOptions::new("cluster", BrokerId(1), tail)).unwrap();
+    let name = TopicPartition::new(TopicName::new("flights").unwrap(), 0);
+    let log = logs
+        .create_log(name, id(0).topic_id, LogConfig::default())
+        .unwrap();
+    let unchecked = |base_offset, epoch| {
+        let builder = BatchBuilder::new(Compression::Lz4, TimestampType::CreateTime, base_offset);
+        let mut builder = builder.with_leader_epoch(epoch);
+        for time in [100, 93] {
+            builder.append(time, None, None, &[]).unwrap();
+        }
+        builder.build().unwrap()
+    };
+    let options = ValidateOptions {
+        max_message_bytes: 1 << 20,
+        compacted: false,
+        timestamp_type: TimestampType::CreateTime,
+        before_max_ms: i64::MAX,
+        after_max_ms: i64::MAX,
+        compression: TargetCompression::Producer,
+        max_decompressed_bytes: 1 << 20,
+        check: CheckDepth::Full,
+        allow_control: false,
+    };
+    let checked = || validate_produce(unchecked(0, 0).to_bytes(), &options, 0).unwrap();
+    let lateness = |from, limit| {
+        while log.written_end_offset() < limit {
+            std::thread::yield_now();
+        }
+        let range = JoinedRange::of(&log, from, limit, true).unwrap();
+        range.unwrap().max_lateness_ms()
+    };
+    for batch in [checked(), unchecked(0, 0), checked(), checked()] {
+        log.appender().append_as_leader(batch, 1, 0).unwrap();
+    }
+    assert_eq!(
+        [lateness(0, 8), lateness(2, 8), lateness(4, 8)],
+        [None, None, Some(7)]
+    );
+    log.truncator().truncate_to(6).unwrap();
+    log.appender()
+        .append_as_follower(unchecked(6, 2), 0)
+        .unwrap();
+    assert_eq!([lateness(4, 8), lateness(6, 8)], [None, None]);
     logs.close().unwrap();
 }

@@ -23,6 +23,7 @@ mod month;
 mod producers;
 mod read;
 mod recompression;
+mod record_times;
 mod released;
 mod repair;
 mod replay;

@@ -1,10 +1,12 @@
-//! ListOffsets (2) over both tiers. Rules: O-1 … O-9, F-68.
+//! ListOffsets (2) over both tiers. Rules: O-1 … O-9, F-68, S-9.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use strandline_hosting::{Leader, OffsetLookup, Partition, PartitionError, reads};
+use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_replay::ReplayedPartition;
 use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource, TopicId};
@@ -22,6 +24,8 @@ use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
 /// time, and sarama only once.
 const OUTAGE_RETRY_TIME: Duration = Duration::from_secs(2);
 const OUTAGE_RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// After this time, the client learns of no offsets to skip. It must not time out first.
+const SKIPS_TIME: Duration = Duration::from_secs(10);
 
 enum Found {
     Hosted(Arc<Partition>),
@@ -146,19 +150,29 @@ async fn list_partition(
     timeout: Duration,
 ) -> ListOffsetsPartitionResponse {
     let version = context.version();
-    let result = match found {
+    let result = match &found {
         Ok(Found::Replayed(partition)) => {
-            lookup_replayed(context, &partition, requested, isolation, timeout).await
+            lookup_replayed(context, partition, requested, isolation, timeout).await
         }
         Ok(Found::Hosted(partition)) => {
-            lookup(context, &partition, requested, isolation, timeout).await
+            lookup(context, partition, requested, isolation, timeout).await
         }
-        Err(code) => Err(code),
+        Err(code) => Err(*code),
     };
-    let out = ListOffsetsPartitionResponse::default()
+    let mut out = ListOffsetsPartitionResponse::default()
         .with_partition_index(requested.partition_index)
         .with_timestamp(-1)
         .with_offset(-1);
+    let field = requested.unknown_tagged_fields.get(&SKIPS_TAG);
+    if let Some(query) = field.and_then(|field| SkipQuery::decode(field))
+        && let Ok(found) = &found
+        && result.is_ok()
+        && let Ok(skips) = (context.broker.clock)
+            .timeout(timeout.min(SKIPS_TIME), Box::pin(skips(found, query)))
+            .await
+    {
+        out.unknown_tagged_fields.insert(SKIPS_TAG, skips);
+    }
     match result {
         Ok(found) => {
             let out = out
@@ -172,6 +186,14 @@ async fn list_partition(
         }
         Err(code) => out.with_error_code(code.code()),
     }
+}
+
+/// Returns the field with the offsets that a read by time may skip.
+async fn skips(found: &Found, SkipQuery { offsets, times }: SkipQuery) -> Bytes {
+    Skips::encode(match found {
+        Found::Hosted(partition) => reads::offsets_outside(partition, &times, offsets).await,
+        Found::Replayed(partition) => partition.offsets_outside(&times, offsets).await,
+    })
 }
 
 async fn lookup(

@@ -57,12 +57,14 @@ impl Export {
             topic: self.reader.partitions.topic.name().to_string(),
             text: String::new(),
         };
-        for Part { index, offsets, .. } in self.parts {
-            let mut cursor = Cursor {
-                next: offsets.start,
-                end: offsets.end,
-                times: self.selection.times.clone(),
-            };
+        for Part {
+            index,
+            offsets,
+            skips,
+            ..
+        } in self.parts
+        {
+            let mut cursor = Cursor::within(offsets, self.selection.times.clone(), skips);
             while cursor.remaining() > 0 {
                 let progress = &self.reader.output.progress;
                 let bytes_before = progress.lock().scanned_bytes;

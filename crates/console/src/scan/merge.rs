@@ -131,6 +131,7 @@ impl Merge {
 mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use strandline_node::skips::Skips;
 
     use super::*;
 
@@ -178,6 +179,7 @@ mod tests {
             index,
             offsets: 0..log.len() as i64,
             disk_start: 0,
+            skips: Skips::default(),
         }));
         let mut seen = Vec::new();
         while parts.iter().any(|part| !part.offsets.is_empty()) {

@@ -3,6 +3,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use strandline_client::partitions::{LATEST, Lookup, Offsets};
+use strandline_node::skips::{SkipQuery, Skips};
 use strandline_node::text::position::Position;
 use strandline_types::Offset;
 
@@ -32,6 +33,16 @@ pub(crate) struct Part {
     pub(crate) index: i32,
     pub(crate) offsets: Range<Offset>,
     pub(crate) disk_start: Offset,
+    /// The offsets that have no record in the range of times.
+    pub(crate) skips: Skips,
+}
+
+impl Part {
+    /// Removes the skipped offsets at both ends.
+    fn narrow(&mut self) {
+        let end = self.skips.end_below(self.offsets.end);
+        self.offsets = self.skips.start_from(self.offsets.start).min(end)..end;
+    }
 }
 
 pub(crate) fn position(name: &str, text: &str, now_ms: i64) -> Result<Position> {
@@ -39,10 +50,11 @@ pub(crate) fn position(name: &str, text: &str, now_ms: i64) -> Result<Position> 
         .map_err(|why| ErrorKind::Invalid.with(format!("{name} {why}")))
 }
 
+/// Returns the number of offsets that a scan must read.
 pub(crate) fn count(parts: &[Part]) -> u64 {
     parts
         .iter()
-        .map(|part| (part.offsets.end - part.offsets.start).max(0) as u64)
+        .map(|part| part.skips.count_needed(part.offsets.clone()))
         .fold(0, u64::saturating_add)
 }
 
@@ -142,11 +154,13 @@ impl Selection {
             index: bounds.index,
             offsets: bounds.start..bounds.end,
             disk_start: bounds.disk_start,
+            skips: Skips::default(),
         }));
         if let Some(ranges) = &self.resumed {
             parts.iter_mut().zip(ranges).for_each(|(part, range)| {
                 part.offsets = range.start..range.end.min(part.offsets.end)
             });
+            self.add_skips(partitions, &mut parts).await?;
             return Ok((parts, Vec::new()));
         }
         let starts = partitions.resolve(&bounds, self.from).await?;
@@ -154,14 +168,15 @@ impl Selection {
             .iter_mut()
             .zip(starts)
             .for_each(|(part, start)| part.offsets.start = start);
+        let mut notices = self.unreadable(&bounds, &parts, &high_watermarks);
+        self.add_skips(partitions, &mut parts).await?;
         let ends = partitions.resolve(&bounds, self.to).await?;
         let mut shortened = parts.clone();
-        shortened
-            .iter_mut()
-            .zip(ends)
-            .for_each(|(part, end)| part.offsets.end = end);
-        let later = count(&parts) - count(&shortened);
-        let mut notices = self.unreadable(&bounds, &parts, &high_watermarks);
+        for (part, end) in shortened.iter_mut().zip(ends) {
+            part.offsets.end = part.offsets.end.min(end);
+            part.narrow();
+        }
+        let later = count(&parts).saturating_sub(count(&shortened));
         if self.to.time_ms().is_some() {
             if later <= CHEAP_OFFSETS || self.includes_late.unwrap_or(count(&parts) <= budget) {
                 return Ok((parts, notices));
@@ -169,6 +184,25 @@ impl Selection {
             notices.push(format!("each partition ends at its first record after the time range; include late records to search the {later} later offsets too"));
         }
         Ok((shortened, notices))
+    }
+
+    async fn add_skips(&self, partitions: &Partitions, parts: &mut [Part]) -> Result<()> {
+        let queries = parts.iter().map(|part| {
+            let query = SkipQuery {
+                offsets: part.offsets.clone(),
+                times: self.times.clone(),
+            };
+            (part.index, query)
+        });
+        let queries = queries.collect();
+        let mut found = partitions.lookup(&self.indexes).skips(queries).await?;
+        // The request has only the name, which may belong to a new topic.
+        partitions.current()?;
+        for part in parts {
+            part.skips = found.remove(&part.index).unwrap_or_default();
+            part.narrow();
+        }
+        Ok(())
     }
 
     /// Describes the requested offsets that are outside the bounds.

@@ -211,7 +211,7 @@ impl Reader {
                 "{title} no longer has offset {first}: it was truncated"
             )));
         }
-        cursor.next = start;
+        cursor.seek(start);
         let gap = format!(
             "{title}: the offsets below {start} were deleted before the scan had read them all"
         );

@@ -124,15 +124,13 @@ impl Search {
         let window = window.get_or_insert(limit as i64);
         let mut unread = part.offsets;
         let first = if self.is_backward {
+            unread.end = part.skips.end_below(unread.end).max(unread.start);
             unread.start.max(unread.end - *window)
         } else {
             unread.start
         };
-        let mut cursor = Cursor {
-            next: first,
-            end: unread.end,
-            times: self.selection.times.clone(),
-        };
+        let mut cursor =
+            Cursor::within(first..unread.end, self.selection.times.clone(), part.skips);
         let mut found = Matches {
             limit,
             keeps_last: self.is_backward,

@@ -30,11 +30,7 @@ impl Single {
         let bounds = only(reader.partitions.bounds(&[partition]).await?)?;
         let mut found = None;
         if (bounds.start..bounds.end).contains(&offset) {
-            let mut cursor = Cursor {
-                next: offset,
-                end: offset + 1,
-                times: i64::MIN..=i64::MAX,
-            };
+            let mut cursor = Cursor::new(offset..offset + 1);
             reader.read(partition, &mut cursor, 1, &mut found).await?;
         }
         let title = reader.partitions.title(partition);

@@ -152,11 +152,7 @@ impl Tail {
                 .filter(|_| checked.is_ok() && !is_empty);
             result = result.and(checked);
             let Some(next) = next else { continue };
-            let mut cursor = Cursor {
-                next,
-                end: Offset::MAX,
-                times: i64::MIN..=i64::MAX,
-            };
+            let mut cursor = Cursor::new(next..Offset::MAX);
             match self.reader.decode(data, &mut cursor, &mut found).await {
                 Ok(passed) => {
                     lines.extend(passed.gap.map(|notice| json_line(&Event::Notice(notice))))

@@ -1,5 +1,6 @@
-//! Offset lookups for ListOffsets across both tiers. Rules: O-2 … O-9.
+//! Offset lookups for ListOffsets across both tiers. Rules: O-2 … O-9, S-9.
 
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use strandline_env::Pool;
@@ -64,6 +65,26 @@ pub async fn list_offset(
         ListOffsetsTimestamp::MaxTimestamp | ListOffsetsTimestamp::At(_) => {
             search_both_tiers(partition, io, wanted, visible).await
         }
+    }
+}
+
+/// Returns the parts of `offsets` for which the chain proves that no record has one of the `times`.
+pub async fn offsets_outside(
+    partition: &Partition,
+    times: &RangeInclusive<i64>,
+    offsets: Range<Offset>,
+) -> Vec<Range<Offset>> {
+    // The chain says nothing about local records unless it has this log's records.
+    let tiered_end = partition.replica().tiered_end().unwrap_or(0);
+    let end = tiered_end.max(cleaned::bucket_end(partition));
+    let start = partition.log.log_start_offset();
+    let offsets = offsets.start.max(start)..offsets.end.min(end);
+    if offsets.is_empty() {
+        return Vec::new();
+    }
+    match partition.chain().open().await {
+        Ok(remote) => remote.view().offsets_outside(times, offsets).await,
+        Err(_) => Vec::new(),
     }
 }
 

@@ -124,7 +124,14 @@ impl Appender {
             header.base_offset = self.local.offsets.log_end();
             header.partition_leader_epoch = epoch;
             batch.set_offset_and_epoch(header.base_offset, epoch);
-            self.append_locked(&dir, &mut state, batch, &header, marker, now_ms)
+            let lateness_ms = batch.max_lateness_ms();
+            let appended = self.append_locked(&dir, &mut state, batch, &header, marker, now_ms);
+            state
+                .segments
+                .active_mut()
+                .lateness
+                .add(&header, lateness_ms);
+            appended
         };
         dir.tail.enforce();
         Ok(appended)

@@ -11,11 +11,12 @@ use crate::walk::RecordHead;
 /// many invalid records could cause a huge response.
 const MAX_RECORD_ERRORS: usize = 1000;
 
-/// Collects the results of checking a batch's records: their errors, their maximum timestamp, and
+/// Collects the results of checking a batch's records: their errors, their range of timestamps, and
 /// whether their offsets are consecutive.
 pub(super) struct Findings {
     allowed: Option<AllowedTimes>,
     compacted: bool,
+    min_timestamp: i64,
     max_timestamp: i64,
     is_consecutive: bool,
     invalid_count: u64,
@@ -76,6 +77,7 @@ impl Findings {
         Self {
             allowed: AllowedTimes::of(options, now_ms),
             compacted: options.compacted,
+            min_timestamp: i64::MAX,
             max_timestamp: NO_TIMESTAMP,
             is_consecutive: true,
             invalid_count: 0,
@@ -87,6 +89,7 @@ impl Findings {
 
     #[inline]
     pub(super) fn check_record(&mut self, head: &RecordHead) {
+        self.min_timestamp = self.min_timestamp.min(head.timestamp);
         self.max_timestamp = self.max_timestamp.max(head.timestamp);
         self.is_consecutive &= head.offset_delta == head.index;
         if self.compacted && head.key_size.is_none() {
@@ -116,6 +119,10 @@ impl Findings {
         if self.errors.len() < MAX_RECORD_ERRORS {
             self.errors.push((index, message()));
         }
+    }
+
+    pub(super) fn min_timestamp(&self) -> i64 {
+        self.min_timestamp
     }
 
     /// Rejects the batch if any record is invalid. A timestamp error takes precedence over other

@@ -55,7 +55,7 @@ pub(super) fn rewrite(
         max_timestamp: stored_max_timestamp(options, findings.max_timestamp(), now_ms),
         ..old
     };
-    Ok(Batch::build(&header, Bytes::from(body)))
+    Ok(Batch::build(&header, Bytes::from(body)).with_min_timestamp(&old, findings.min_timestamp()))
 }
 
 fn level(options: &ValidateOptions) -> Option<i32> {

@@ -3,6 +3,7 @@
 //! **Consistency**: nothing stops the source from deleting an object. A missing object is damage only if
 //! the newest cut and manifest still name it. **Cancellation**: a load continues without its caller.
 
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -149,6 +150,24 @@ impl ReplayedPartition {
             }
         }
         Err(PartitionError::Moved)
+    }
+
+    /// Returns the parts of `offsets` for which the chain proves that no record has one of the `times`.
+    pub async fn offsets_outside(
+        self: &Arc<Self>,
+        times: &RangeInclusive<i64>,
+        offsets: Range<Offset>,
+    ) -> Vec<Range<Offset>> {
+        if let Ok(view) = self.view(0).await
+            && let Some(chain) = &view.chain
+        {
+            let start = offsets
+                .start
+                .max(view.extent.log_start_offset.max(view.hidden_end));
+            let end = offsets.end.min(view.extent.tail_start);
+            return chain.view().offsets_outside(times, start..end).await;
+        }
+        Vec::new()
     }
 
     /// Handles the failure of a read. Succeeds if the reader can try again with a newer view.

@@ -76,6 +76,18 @@ def check_replicas(stage: Stage, as_of_at: float) -> Views:
     return views
 
 
+def check_read_by_time(stage: Stage, view: View) -> None:
+    """`consume` skips objects by their timestamps. Raises unless it finds exactly the middle third of the records."""
+    committed, place = view.committed(), view.place
+    if not (times := sorted(it.timestamp_ms for it in committed.values())):
+        return
+    start, end = times[len(times) // 3], times[2 * len(times) // 3] + 1
+    words = ("consume", place.topic, "-p", place.partition, "--from", f"@{start}", "--to", f"@{end}", "--format", "%o ")
+    found = [int(it) for it in stage.operator.try_command(*words).stdout.split()]
+    if found != (wanted := [offset for offset, it in committed.items() if start <= it.timestamp_ms < end]):
+        raise Unmet(f"consume got {len(found)} of {len(wanted)} records of {place} from {start} to {end}", place.topic)
+
+
 def probe(stage: Stage, has_healthy_brokers: bool) -> None:
     """Reads during a fault. A read may stop, except at records that a healthy leader has on its disk."""
 

@@ -129,6 +129,7 @@ def conclude(stage: Stage) -> int:
         found = librdkafka.replay(stage.shared, place, 10)
         if view.stable_end < view.end or found != list(view.committed().items()):
             raise Unmet(f"librdkafka got {len(found)} of {len(view.committed())} records of {place}", place.topic)
+        logs.check_read_by_time(stage, view)
         return [len(found)]
 
     stage.waits.until("client_stalls", have_caught_up)

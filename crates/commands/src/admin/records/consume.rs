@@ -1,6 +1,7 @@
 //! The `strandline consume` command. It joins no group and commits no offsets.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -8,6 +9,7 @@ use strandline_client::partitions::{LATEST, Lookup};
 use strandline_client::{Client, Error, Router};
 use strandline_env::Clock;
 use strandline_node::cursor::Cursor;
+use strandline_node::skips::SkipQuery;
 use strandline_node::text::position::Position;
 use strandline_node::text::template::Template;
 use strandline_node::text::units::duration_ms;
@@ -46,7 +48,7 @@ pub struct ConsumeOptions {
     #[arg(long, short, value_name = "RANGE", allow_hyphen_values = true, value_parser = parse_range, conflicts_with_all = ["from", "to"])]
     offset: Option<(Position, Position)>,
     /// Ends a partition at its first record that is this much after the time in --to, such as 10m.
-    /// Otherwise the command reads to the end, because any later record may have an older timestamp.
+    /// Otherwise the command reads all later records that the broker cannot prove to be outside the range.
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     max_lateness: Option<i64>,
     /// Waits for new records and partitions.
@@ -194,6 +196,7 @@ async fn add_partitions<'a>(
     lookup.is_committed = !options.uncommitted;
     let ends = wanted.zip(lookup.list(LATEST).await?.into_values());
     let mut omissions = Vec::new();
+    let mut queries = BTreeMap::new();
     for ((index, next), (wanted, visible)) in resolve(&lookup, from).await?.into_iter().zip(ends) {
         if visible < wanted {
             let verb = if options.follow {
@@ -204,14 +207,17 @@ async fn add_partitions<'a>(
             let last = wanted - 1;
             omissions.push(format!("partition {topic}-{index} {verb} at an open transaction, which hides offsets {visible} to {last}; --uncommitted reads them"));
         }
-        fetcher.cursors.insert(
-            (topic, index),
-            Cursor {
-                next,
-                end: wanted.min(visible),
-                times: first_ms..=last_ms,
-            },
-        );
+        let query = SkipQuery {
+            offsets: next..wanted.min(visible),
+            times: first_ms..=last_ms,
+        };
+        queries.insert(index, query);
+    }
+    let mut skips = lookup.skips(queries.clone()).await?;
+    for (index, SkipQuery { offsets, times }) in queries {
+        let skips = skips.remove(&index).unwrap_or_default();
+        let cursor = Cursor::within(offsets, times, skips);
+        fetcher.cursors.insert((topic, index), cursor);
     }
     Ok(omissions)
 }

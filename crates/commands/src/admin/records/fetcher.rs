@@ -188,6 +188,7 @@ impl<'a> Fetcher<'a> {
                 "{title}: offsets {before} to {last} were deleted before they could be read"
             ));
             self.has_skipped = true;
+            cursor.seek(cursor.next);
         } else {
             check(&title, data.error_code, None)?;
             let read = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {

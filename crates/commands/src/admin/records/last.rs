@@ -23,7 +23,7 @@ pub(super) async fn seek<'a>(
     let mut open = BTreeMap::from_iter(
         cursors
             .iter()
-            .map(|(place, cursor)| (*place, (cursor.end, count as usize))),
+            .map(|(place, cursor)| (*place, (cursor.skips.end_below(cursor.end), count as usize))),
     );
     let mut width = i64::from(count);
     while !open.is_empty() {
@@ -31,14 +31,9 @@ pub(super) async fn seek<'a>(
         let mut seen = BTreeMap::<_, VecDeque<_>>::new();
         for (place, &(end, _)) in &open {
             let whole = cursors[place].clone();
-            fetcher.cursors.insert(
-                *place,
-                Cursor {
-                    next: whole.next.max(end.saturating_sub(width)),
-                    end,
-                    ..whole
-                },
-            );
+            let window = whole.next.max(end.saturating_sub(width))..end;
+            let cursor = Cursor::within(window, whole.times, whole.skips);
+            fetcher.cursors.insert(*place, cursor);
         }
         let mut keep = |place, offset| {
             let newest = seen.entry(place).or_default();
@@ -55,9 +50,9 @@ pub(super) async fn seek<'a>(
                 continue;
             };
             let newest = seen.remove(place).unwrap_or_default();
-            let end = end.saturating_sub(width);
+            let end = cursor.skips.end_below(end.saturating_sub(width));
             if newest.len() == missing {
-                cursor.next = newest.back().copied().unwrap_or(end);
+                cursor.seek(newest.back().copied().unwrap_or(end));
             } else if end > cursor.next {
                 open.insert(*place, (end, missing - newest.len()));
             }
