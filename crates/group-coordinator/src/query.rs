@@ -174,6 +174,8 @@ pub struct GroupSummary {
     pub group_type: &'static str,
     /// The number of members.
     pub members: usize,
+    /// The time of the last commit, or at which the last member left. `None` while it has members.
+    pub idle_since_ms: Option<i64>,
     /// Topic, partition and committed offset, sorted. Omits negative offsets, which mean "none".
     pub offsets: Vec<(Arc<str>, i32, Offset)>,
     /// The partitions for which a share group may have state, sorted. Some topics may be deleted.

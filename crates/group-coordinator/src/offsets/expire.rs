@@ -165,6 +165,14 @@ pub(crate) fn apply_limit(groups: &mut [Overdue], max_bytes: usize) {
     }
 }
 
+/// Returns the time of the group's last commit, or at which its last member left, if it has no members.
+pub(crate) fn idle_since_ms(group: &Group) -> Option<i64> {
+    let usage = usage(group).filter(|_| group.member_count() == 0)?;
+    let offsets = group.offsets.committed();
+    let last_commit_ms = offsets.map(|(.., offset)| offset.commit_timestamp_ms).max();
+    last_commit_ms.max(usage.empty_since_ms)
+}
+
 /// Returns `None` if no offset of the group may expire now.
 fn usage(group: &Group) -> Option<Usage> {
     match &group.protocol {

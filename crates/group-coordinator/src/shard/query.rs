@@ -10,7 +10,7 @@ use super::{GroupShard, Phase};
 use crate::consumer::ConsumerGroupDescription;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
-use crate::offsets::{GroupOffsets, OffsetResolver};
+use crate::offsets::{GroupOffsets, OffsetResolver, idle_since_ms};
 use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
@@ -155,6 +155,7 @@ impl GroupShard {
                 group_type: group.type_name(),
                 share_partitions: share_partitions(group),
                 members: group.member_count(),
+                idle_since_ms: idle_since_ms(group),
                 offsets: offsets.collect(),
             }
         });

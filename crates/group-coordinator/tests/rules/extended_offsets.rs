@@ -66,6 +66,18 @@ fn an_offset_stays_for_the_retention_of_its_topic_within_bounds() {
 }
 
 #[test]
+fn a_summary_says_since_when_a_group_is_idle() {
+    let mut harness = with_topics(&[("t", 90)], daily());
+    let idle_since_ms = |harness: &Harness| harness.shard.summaries()[0].idle_since_ms.unwrap();
+    harness.commit(commit(-1, "", 5));
+    let first_ms = idle_since_ms(&harness);
+    harness.run_for(10 * DAY_MS);
+    assert_eq!(idle_since_ms(&harness), first_ms);
+    harness.commit(commit(-1, "", 6));
+    assert_eq!(idle_since_ms(&harness), first_ms + 10 * DAY_MS);
+}
+
+#[test]
 fn each_topic_of_a_group_has_its_own_retention() {
     let mut harness = with_topics(&[("t", 30), ("u", 10)], daily());
     harness.commit(commit_for(GROUP, "t", 1));

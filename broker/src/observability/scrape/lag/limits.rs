@@ -17,8 +17,8 @@ pub(super) fn max_bytes(memory_bytes: u64) -> usize {
     usize::try_from(memory_bytes / 16).map_or(MAX_BYTES, |bytes| bytes.min(MAX_BYTES))
 }
 
-/// Shortens long ids, and removes the offsets of the largest groups until the rest fits into
-/// `max_bytes`. Reorders the groups.
+/// Shortens long ids, and removes the offsets of groups until the rest fits into `max_bytes`: first
+/// those of the longest-idle groups, and then those of the largest. Reorders the groups.
 pub(super) fn apply(groups: &mut [Group], mut max_bytes: usize) {
     for group in groups.iter_mut().filter(|g| g.id.len() > MAX_ID_BYTES) {
         let mut hasher = DefaultHasher::new();
@@ -26,7 +26,7 @@ pub(super) fn apply(groups: &mut [Group], mut max_bytes: usize) {
         let start: String = group.id.chars().take(60).collect();
         group.id = format!("{start}…{:016x}", hasher.finish()).into();
     }
-    groups.sort_by_cached_key(bytes);
+    groups.sort_by_cached_key(|group| (group.idle_days, bytes(group)));
     for group in groups {
         match max_bytes.checked_sub(bytes(group)) {
             Some(left) => max_bytes = left,
@@ -56,6 +56,7 @@ mod tests {
             id: id.into(),
             state: GroupState::Empty,
             members: 0,
+            idle_days: 0,
             positions: (0..offsets)
                 .map(|index| Position::new("t".into(), TopicId::ZERO, index, Some(0)))
                 .collect(),
@@ -68,6 +69,19 @@ mod tests {
         apply(&mut groups, 10_500);
         assert_eq!([groups[0].omitted, groups[1].omitted], [0, 20]);
         assert_eq!((&*groups[0].id, groups[0].positions.len()), ("small", 2));
+    }
+
+    #[test]
+    fn idle_groups_do_not_displace_a_larger_live_one() {
+        let idle = |id, idle_days| Group {
+            idle_days,
+            ..group(id, 2)
+        };
+        let mut groups = [idle("old", 90), idle("young", 8), group("live", 18)];
+        apply(&mut groups, 10_500);
+        let omitted = groups.map(|group| (group.id.to_string(), group.omitted));
+        let expected = [("live", 0), ("young", 0), ("old", 2)];
+        assert_eq!(omitted, expected.map(|(id, count)| (id.to_owned(), count)));
     }
 
     #[test]

@@ -14,6 +14,7 @@ use crate::broker::Broker;
 
 /// With the two requests to the leaders, this must fit into Prometheus's default timeout of 10 s.
 const STATE_TIMEOUT: Duration = Duration::from_secs(2);
+const DAY_MS: i64 = 86_400_000;
 
 /// A group that this broker coordinates.
 #[derive(Debug)]
@@ -23,6 +24,8 @@ pub(crate) struct Group {
     /// `classic`, `consumer` or `share`.
     pub(crate) group_type: &'static str,
     pub(crate) members: usize,
+    /// The whole days without a member or a commit.
+    pub(super) idle_days: i64,
     /// Sorted by topic.
     pub(crate) positions: Vec<Position>,
     /// The number of committed offsets that did not fit into the page.
@@ -89,6 +92,7 @@ impl Position {
 pub(super) async fn collect(broker: &Broker) -> Vec<Group> {
     let summaries = broker.groups.summaries();
     let image = broker.image();
+    let now_ms = broker.clock.now_ms();
     let mut states = share_states(broker, &summaries).await.into_iter();
     let group = |group: GroupSummary| {
         let committed = group
@@ -119,6 +123,9 @@ pub(super) async fn collect(broker: &Broker) -> Vec<Group> {
             state: group.state,
             group_type: group.group_type,
             members: group.members,
+            idle_days: group.idle_since_ms.map_or(0, |since_ms| {
+                now_ms.saturating_sub(since_ms).max(0) / DAY_MS
+            }),
             positions,
             omitted: 0,
         }
