@@ -79,6 +79,10 @@ impl BucketErrorKind {
             404 => Self::NotFound,
             408 => Self::Timeout,
             400 if message.contains("<Code>RequestTimeout</Code>") => Self::Timeout,
+            // KMS throttles with this status.
+            400 if element(message, "Code").is_some_and(|code| code.contains("Throttl")) => {
+                Self::Throttled
+            }
             400 if element(message, "Code").is_some_and(|code| DAMAGED_BODY.contains(&code)) => {
                 Self::Server
             }
@@ -187,7 +191,11 @@ impl BucketError {
     }
 
     pub(crate) fn from_store(op: Op, key: &str, error: object_store::Error) -> Self {
-        let kind = classify(&error);
+        let kind = match classify(&error) {
+            // A read conflicts with no other request. Azure refuses an archived blob with a 409.
+            BucketErrorKind::Conflict if !op.is_write() => BucketErrorKind::Invalid,
+            kind => kind,
+        };
         Self::new(op, key, kind, error)
     }
 
@@ -380,6 +388,7 @@ mod tests {
             "status code: 429",
             "status code: 408",
             "status code: 400: <Code>RequestTimeout</Code>",
+            "status code: 400: <Code>KMS.ThrottlingException</Code>",
             "connection closed before message completed",
             "dns error: Name or service not known",
         ] {
@@ -388,6 +397,7 @@ mod tests {
         for text in [
             "status code: 403",
             "status code: 404",
+            "status code: 409: <Code>BlobArchived</Code>",
             "status code: 400: <Code>ExpiredToken</Code>",
             "status code: 403: <Code>RequestTimeTooSkewed</Code>",
             "invalid peer certificate",
