@@ -19,7 +19,7 @@ import messages
 import wire
 from admin_commands import AdminCommands
 from cluster import EXPECTED_AFTER_FAULTS
-from faulty_store import DENY, FaultyStore
+from faulty_store import DENY, HANG, FaultyStore
 from kafka_tools import tool
 from operated import COLD, COMPACTED, DAY_MS, QUICKLY_COMPACTED, eventually, numbered, succeeded
 from releases import last_release
@@ -421,6 +421,28 @@ def test_the_lag_at_the_default_export_interval(operate, replay):
             offset, began = min(site.write("orders", numbered("new"))), time.monotonic()
             assert wire.fetch(connection, "orders", offset, max_wait=40_000)[2]
             print(f"lag: {time.monotonic() - began:.1f} s")
+
+
+@pytest.mark.expected_lines(*UNREADABLE, "strandline_bucket")
+def test_a_store_that_hangs_delays_no_lookup_of_the_first_offset(operate, replay, s3):
+    site = operate(1, s3.settings()).start()
+    site.history("orders")
+    site.cut()
+    with FaultyStore(s3) as proxy:
+        broker = replay(site, settings=proxy.settings()).start()
+        await_same(site, broker, "orders")
+        site.kill()
+        before = len(proxy.seen())
+        proxy.hook = lambda request: HANG if "manifest" in request.query.get("prefix", "") else None
+        answers = []
+
+        def has_tried_a_refresh():
+            answers.append(None)
+            answers[-1] = wire.list_offset(broker.bootstrap, "orders", 0, wire.EARLIEST)
+            return any(proxy.hook(request) for request in proxy.seen(before))
+
+        eventually(has_tried_a_refresh, "a refresh of the manifest")
+        assert set(answers) == {0}
 
 
 @pytest.mark.long

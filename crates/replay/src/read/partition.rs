@@ -37,6 +37,8 @@ const MANIFEST_AGE_WITHOUT_CUTS: Duration = Duration::from_secs(60);
 const MANIFEST_PACE: Duration = Duration::from_millis(500);
 /// The limit of that age for a compacted chain, whose erased values may be in a cache.
 const MAX_COMPACTED_AGE: Duration = Duration::from_secs(600);
+/// A reader waits this long for a refresh, if it can do without. A store that hangs fails much later.
+const REFRESH_WAIT: Duration = Duration::from_secs(1);
 /// The attempts of an operation that races with the source's deletions.
 const ATTEMPTS: usize = 3;
 
@@ -116,6 +118,19 @@ impl ReplayedPartition {
         if let Step::Use(view) = self.next_step(offset) {
             return view;
         }
+        let mut loading = std::pin::pin!(self.load_view(offset));
+        let clock = &self.follower.clock;
+        if let Ok(view) = clock.timeout(REFRESH_WAIT, &mut loading).await {
+            return view;
+        }
+        match self.view_without_refresh() {
+            Some(view) => Ok(view),
+            None => loading.await,
+        }
+    }
+
+    /// Waits for the loads of other readers, and loads the view if it is still needed.
+    async fn load_view(self: &Arc<Self>, offset: Offset) -> Result<Arc<View>, PartitionError> {
         let mut loader = Arc::clone(&self.loader).lock_owned().await;
         match (self.next_step(offset), Arc::clone(self)) {
             (Step::Use(view), _) => view,
@@ -273,6 +288,17 @@ impl ReplayedPartition {
             });
             return view;
         }
+    }
+
+    /// Returns the view that would stay in use if its refresh failed.
+    fn view_without_refresh(&self) -> Option<Arc<View>> {
+        let newest_cut = self.follower.snapshot().cut.number;
+        let now = self.follower.clock.instant();
+        let loaded = self.loaded.lock();
+        let usable = loaded
+            .as_ref()
+            .filter(|loaded| loaded.outlasts_outage(newest_cut, now))?;
+        usable.view.clone().ok()
     }
 
     /// Returns the view that a failed load has left in use.

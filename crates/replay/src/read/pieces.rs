@@ -3,7 +3,7 @@
 //! **Consistency**: objects never change, and each download verifies its batches. **Cancellation**: a
 //! slice's download continues without its reader, so a fetch that timed out finds it next time.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -41,6 +41,9 @@ struct Cache {
     oldest_first: VecDeque<Key>,
     bytes: u64,
     max_bytes: u64,
+    /// The slices that were downloaded in advance, and that no read has asked for.
+    unread: HashSet<Key>,
+    unread_bytes: u64,
 }
 
 impl Pieces {
@@ -77,10 +80,25 @@ impl Pieces {
     /// Returns the batches of a slice. Its download starts with this call.
     pub(super) fn slice(self: &Arc<Self>, piece: Piece) -> Download {
         let mut cache = self.cache.lock();
+        cache.forget_unread(key(&piece));
         let known = cache.slices.get(&key(&piece));
         if let Some(known) = known.filter(|download| download.peek().is_none_or(Result::is_ok)) {
             return known.clone();
         }
+        let download = self.download(piece);
+        cache.insert(key(&piece), download.clone());
+        download
+    }
+
+    /// Starts to download a slice for a later read, if the cache can keep it until then.
+    pub(super) fn prefetch(self: &Arc<Self>, piece: Piece) {
+        let mut cache = self.cache.lock();
+        if cache.admit_unread(key(&piece)) {
+            cache.insert(key(&piece), self.download(piece));
+        }
+    }
+
+    fn download(self: &Arc<Self>, piece: Piece) -> Download {
         let own = Arc::clone(self);
         let task = self.background.spawn("read a piece", async move {
             let _memory = own.reserve(&piece).await;
@@ -91,9 +109,7 @@ impl Pieces {
                 .and_then(Result::ok)
                 .unwrap_or_else(|| Err(Arc::new(RecoveryError::Cancelled)))
         });
-        let download = result.boxed().shared();
-        cache.insert(key(&piece), download.clone());
-        download
+        result.boxed().shared()
     }
 
     async fn reserve(&self, piece: &Piece) -> Option<SemaphorePermit<'_>> {
@@ -115,9 +131,26 @@ impl Cache {
             && let Some(oldest) = self.oldest_first.pop_front()
         {
             self.slices.remove(&oldest);
+            self.forget_unread(oldest);
             self.bytes -= oldest.2 + ENTRY_BYTES;
         }
         self.oldest_first.push_back(key);
+    }
+
+    /// Unread slices get half of the cache. More would evict those that are needed first.
+    fn admit_unread(&mut self, key: Key) -> bool {
+        let fits = self.unread_bytes + key.2 <= self.max_bytes / 2;
+        let is_admitted = fits && !self.slices.contains_key(&key) && self.unread.insert(key);
+        if is_admitted {
+            self.unread_bytes += key.2;
+        }
+        is_admitted
+    }
+
+    fn forget_unread(&mut self, key: Key) {
+        if self.unread.remove(&key) {
+            self.unread_bytes -= key.2;
+        }
     }
 }
 
@@ -141,4 +174,45 @@ fn joined(batches: &[Batch]) -> Bytes {
         bytes.extend_from_slice(batch.body());
     }
     bytes.freeze()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn slice_at(position: u64) -> Key {
+        (ObjectId::default(), position, MIB)
+    }
+
+    fn insert(cache: &mut Cache, key: Key) {
+        cache.insert(key, future::ready(Ok(Bytes::new())).boxed().shared());
+    }
+
+    /// Returns how many of the slices are admitted.
+    fn prefetch(cache: &mut Cache, positions: std::ops::Range<u64>) -> usize {
+        let is_admitted = |key: &Key| {
+            cache
+                .admit_unread(*key)
+                .then(|| insert(cache, *key))
+                .is_some()
+        };
+        positions.map(slice_at).filter(is_admitted).count()
+    }
+
+    #[test]
+    fn prefetched_slices_do_not_evict_each_other() {
+        let mut cache = Cache {
+            max_bytes: 32 * MIB,
+            ..Cache::default()
+        };
+        assert_eq!(prefetch(&mut cache, 0..100), 16);
+        assert!(cache.slices.contains_key(&slice_at(0)));
+        cache.forget_unread(slice_at(0));
+        assert_eq!(prefetch(&mut cache, 0..100), 1);
+        // Reads evict the slices of a consumer that has left.
+        (200..232).for_each(|position| insert(&mut cache, slice_at(position)));
+        assert_eq!(prefetch(&mut cache, 0..100), 16);
+    }
 }

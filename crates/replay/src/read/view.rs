@@ -152,7 +152,7 @@ impl View {
         } else if let Some(slice) = self.tail.slices_from(offset).first()
             && slice.piece.bytes <= bytes as u64
         {
-            drop(self.pieces.slice(slice.piece));
+            self.pieces.prefetch(slice.piece);
         }
     }
 
