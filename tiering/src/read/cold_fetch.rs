@@ -58,6 +58,11 @@ impl Owner {
             .is_some_and(|counter| counter.strong_count() == 0)
     }
 
+    pub(crate) fn consumed_bytes(&self) -> u64 {
+        let counter = self.0.as_ref().and_then(Weak::upgrade);
+        counter.map_or(0, |counter| counter.load(Ordering::Relaxed))
+    }
+
     pub(crate) fn count_consumed(&self, bytes: u64) {
         if let Some(counter) = self.0.as_ref().and_then(Weak::upgrade) {
             counter.fetch_add(bytes, Ordering::Relaxed);

@@ -162,6 +162,24 @@ async fn partition_that_was_left_out_is_read_without_a_wait() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn left_out_partition_gets_a_whole_object_only_after_much_was_consumed() {
+    let log = log_of(8, 6);
+    let broker = Broker::open(&stored(&log, 3).await, 3, MS * 40).await;
+    let connection = ColdConnection::default();
+    let downloaded_mib = async |partition: &RemotePartition| {
+        sleep(MS * 1000).await;
+        let before = broker.downloaded_batch_bytes(0);
+        let fetch = ColdFetch::new(Some(&connection), 3);
+        partition.reader().start_download(0, MIB as usize, &fetch);
+        sleep(MS * 1000).await;
+        (broker.downloaded_batch_bytes(0) - before) / MIB
+    };
+    assert_eq!(downloaded_mib(&broker.partitions[0]).await, 1);
+    consume(&connection, &broker.partitions[1], &log, 0..log.next, MS).await;
+    assert_eq!(downloaded_mib(&broker.partitions[2]).await, 6);
+}
+
 // F-62
 #[tokio::test(start_paused = true)]
 async fn expected_size_follows_the_manifest_and_the_last_read() {

@@ -24,6 +24,8 @@ const MAX_SEGMENTS: usize = 64;
 const SHARED_SEGMENTS: usize = 512;
 /// With a share below this many chunks, a reader keeps only the unread part of its current chunk.
 const SCARCE_CHUNKS: u64 = 4;
+/// A partition that was left out gets a whole object once its connection has consumed this many times as much.
+const CONSUMED_PER_WHOLE_BYTE: u64 = 4;
 
 /// One sequential reader.
 #[derive(Debug, Default)]
@@ -127,7 +129,8 @@ impl Stream {
             let target = Target::Offset(self.next_offset);
             return fetcher.likely_parts(segment, target, bytes, &self.chunks);
         };
-        if self.chunks.takes_whole(fetcher, segment, position) {
+        let earned_bytes = bytes.max(self.owner.consumed_bytes() / CONSUMED_PER_WHOLE_BYTE);
+        if layout.log_bytes <= earned_bytes && self.chunks.takes_whole(fetcher, segment, position) {
             return Some(layout.parts(0, layout.log_bytes));
         }
         let mut last_start = position.saturating_add(bytes);
