@@ -140,7 +140,9 @@ def _habits(base: Row, size: Size) -> Iterator[Row]:
     yield replace(base, name="pause", plan=replace(base.plan, pauses=long_pause), is_in_small=True)
     yield replace(base, name="slow", plan=replace(base.plan, pauses=Pauses(20, mib_records, 500)))
     yield replace(base, name="take-turns", plan=replace(base.plan, turn_records=history.end_offset // 8))
-    successors = Plan([slices(history, partitions, 8)], reconnects=True)
+    # A consumer discards what it has fetched but not polled. The limit is the default, and shrinks with the history.
+    scaled_limit = {"max.partition.fetch.bytes": history.partition_bytes // 64}
+    successors = Plan([slices(history, partitions, 8)], scaled_limit, reconnects=True)
     yield replace(base, name="come-and-go", plan=successors, is_in_small=True)
     seeks = Plan([scattered(history, partitions, 32, history.end_offset // 64)])
     yield replace(base, name="seek", plan=seeks, reads_to_the_end=False, is_in_small=True)
