@@ -206,6 +206,12 @@ groups:
         annotations:
           summary: "{{ $value }} brokers have a shorter default retention than the one that applies"
           runbook_url: docs/operations/alerts.md#strandlineretentiondiffers
+      - alert: StrandlineRecordsPastRetention
+        expr: max by (job, namespace, topic) (strandline_past_retention_age_seconds{job="strandline"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.topic }} receives records that are {{ $value | humanizeDuration }} old, which is past its retention"
+          runbook_url: docs/operations/alerts.md#strandlinerecordspastretention
   - name: strandline-clients
     rules:
       - alert: StrandlineProduceLatency

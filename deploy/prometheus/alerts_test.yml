@@ -486,6 +486,21 @@ tests:
             exp_annotations:
               summary: a has set 2 logs aside
               runbook_url: docs/operations/alerts.md#strandlinelogssetaside
+  - name: "RecordsPastRetention: one alert names the topic, until its retention is raised"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_past_retention_age_seconds{job="strandline",instance="a",topic="orders"}', values: _ 2592000x2 stale}
+      - {series: 'strandline_past_retention_age_seconds{job="strandline",instance="b",topic="orders"}', values: _ 864000x2 stale}
+    alert_rule_test:
+      - {alertname: StrandlineRecordsPastRetention, eval_time: 0m}
+      - alertname: StrandlineRecordsPastRetention
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, topic: orders}
+            exp_annotations:
+              summary: orders receives records that are 30d 0h 0m 0s old, which is past its retention
+              runbook_url: docs/operations/alerts.md#strandlinerecordspastretention
+      - {alertname: StrandlineRecordsPastRetention, eval_time: 6m}
   - name: "RetentionDiffers: a rolling restart is no alert"
     interval: 1m
     input_series:

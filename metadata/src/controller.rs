@@ -77,4 +77,9 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
     fn undo_window(&self) -> Option<UndoWindow> {
         None
     }
+
+    /// Returns `true` if records are safe from expiry by time for a while after they arrive (H-16).
+    fn has_arrival_grace(&self) -> bool {
+        false
+    }
 }

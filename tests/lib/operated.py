@@ -220,6 +220,13 @@ class Operated:
         response = self.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
         require(not response["ErrorCode"], str(response))
 
+    def without_arrival_grace(self) -> Self:
+        """Lets old records expire as soon as they arrive, as in an upgraded cluster. The undo window stays."""
+        update = {"Feature": "strandline.defaults.version", "MaxVersionLevel": 2, "UpgradeType": 2}
+        response = self.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
+        require(not response["ErrorCode"], str(response))
+        return self
+
     def cluster_id(self) -> str:
         return str(self.call("DescribeCluster", 0, {})["ClusterId"])
 
@@ -352,7 +359,7 @@ class Operated:
     def await_expiry_rounds(self, leader: int = 1) -> None:
         """Waits until the node has twice expired records of a new topic. It has then checked its other topics too."""
         topic = f"expiring-{len(self.partitions())}"
-        self.create(topic, {**COLD, "retention.ms": DAY_MS}, sorted(self.nodes, key=lambda number: number != leader))
+        self.create(topic, {**COLD, "retention.ms": 1}, sorted(self.nodes, key=lambda number: number != leader))
         for _ in range(2):
             end = max(self.write(topic, numbered(topic), 2 * DAY_MS)) + 1
             wait_until(lambda end=end: self.offset(topic, wire.EARLIEST) == end, "the expiry of old records", LIMIT_S)

@@ -325,7 +325,10 @@ def main():
                 dashboards(prometheus)
             with suite.check("every alert selects existing series, and has a unit test and a runbook"):
                 load.create(cluster, "table", strandline_table_format="parquet")
+                load.create(cluster, "late", retention_ms=3_600_000)
+                send(load.producer(cluster.bootstrap), "late", [0], [0])
                 alerts(prometheus)
+                wire.delete_topic(cluster.bootstrap, "late")
                 wire.delete_topic(cluster.bootstrap, "table")
             with suite.check("a frozen leader hides only the lag of its own partitions"):
                 frozen_leader(cluster)

@@ -9,7 +9,7 @@ import pytest
 import access
 import wire
 from broker import ROOT, free_ports
-from operated import eventually
+from operated import DAY_MS, eventually, numbered
 from releases import last_release
 
 CREATE_TOPICS, LOG_DIRS, ALTER_MOVES, LIST_MOVES = (
@@ -168,7 +168,7 @@ OF_COMMANDS = {
     "drain_plan": (Row(LIST_MOVES, {BALANCER: "drain"}, "Describe Cluster"), "success"),
     "balance_plan": (Row(LIST_MOVES, {BALANCER: "balance"}, "Describe Cluster"), "success"),
 }
-OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_list", "purge")
+OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_list", "purge", "late_topic_list")
 AFTER_LAST_RELEASE = (
     "caller_address",
     "identity",
@@ -333,6 +333,14 @@ def test_the_undo_window_needs_permissions_on_the_topic(secured):
         eventually(lambda: ask({"list_rewinds": 0})["Ok"]["partitions"], "the rewind")
         secured.allow_only("Describe Topic t")
         assert ask({"list_rewinds": 0})["Ok"]["partitions"] == []
+
+
+@pytest.mark.parametrize("secured", ["current"], indirect=True)
+def test_late_topics_are_listed_only_with_describe(secured):
+    secured.site.write("t", numbered("old"), 30 * DAY_MS)
+    assert command("list_late_topics").send(secured.alice) == command_response({"Ok": {}})
+    secured.allow_only("Describe Topic t")
+    assert b'{"Ok":{"t":' in command("list_late_topics").send(secured.alice)
 
 
 def test_every_call_is_documented_and_tested():

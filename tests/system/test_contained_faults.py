@@ -190,7 +190,7 @@ def test_a_damaged_bucket_id_is_not_taken_for_a_rebuild(operate):
 @pytest.mark.expected_lines("contradicts its batch")
 @pytest.mark.parametrize("days", [-30, 30])
 def test_a_damaged_time_index_does_not_change_the_age_of_its_segment(operate, days):
-    site = operate(1).start()
+    site = operate(1).start().without_arrival_grace()
     site.create("local", LOCAL | {"index.interval.bytes": 1, "retention.ms": 7 * DAY_MS})
     written = site.write("local", numbered("new")) | site.write("local", numbered("late"), 40 * DAY_MS)
     site.stop(1)
@@ -204,7 +204,7 @@ def test_a_damaged_time_index_does_not_change_the_age_of_its_segment(operate, da
 
 @pytest.mark.expected_lines("contradicts its batch")
 def test_a_shortened_time_index_does_not_expire_new_records(operate):
-    site, written = operate(1).start(), {}
+    site, written = operate(1).start().without_arrival_grace(), {}
     site.create("local", LOCAL | {"retention.ms": -1, "segment.ms": 365 * DAY_MS})
     for age in (40, 40, 0, 41, 41):
         written |= site.write("local", numbered(f"age{age}", 300), age * DAY_MS)

@@ -263,7 +263,7 @@ def test_a_gap_at_the_end_of_a_log_stays(kafka, site, moving):
 
 
 def test_the_broker_defaults_of_the_source_keep_old_and_large_records(kafka, operate):
-    site = operate(1).start()
+    site = operate(1).start().without_arrival_grace()
     kafka.create("aged", min_insync_replicas=1, local_retention_ms=12345)
     kafka.write("aged", [*numbered("aged"), (b"large", os.urandom(2_000_000))], age_ms=MONTHS)
     Import(site, kafka.bootstrap).copy("aged")

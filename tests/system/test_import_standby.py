@@ -153,7 +153,7 @@ def test_records_arrive_during_the_checks_for_missed_tombstones(operate, ours):
 @pytest.mark.long
 def test_a_standby_lags_if_it_has_expired_records_that_the_source_now_keeps(operate):
     source = operate(1, {"log.retention.check.interval.ms": DAY_MS}).start()
-    ours = operate(1).start()
+    ours = operate(1).start().without_arrival_grace()
     moving = Import(ours, source.bootstrap)
     source.create("orders", {"retention.ms": DAY_MS, "remote.storage.enable": "false"})
     source.write("orders", numbered("old"), 2 * DAY_MS)

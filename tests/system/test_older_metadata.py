@@ -1,4 +1,7 @@
-"""Older metadata removes no records that later settings have kept (H-1)."""
+"""Older metadata removes no records that later settings have kept (H-1).
+
+The grace after their arrival would keep these records anyway, so the tests do without it.
+"""
 
 import json
 import socket
@@ -49,7 +52,7 @@ def start_without_store(site, action=lambda: None):
 
 def forget_a_longer_retention(site, is_deleted=False):
     """Leaves a stopped node with a backup, and returns the records that the backup's retention would delete."""
-    site.start().create("orders", COLD | BRIEF)
+    site.start().without_arrival_grace().create("orders", COLD | BRIEF)
     if is_deleted:
         site.delete("orders")
     site.save(part="metadata")
@@ -64,7 +67,7 @@ def forget_a_longer_retention(site, is_deleted=False):
 
 
 def test_a_backup_keeps_the_records_of_later_settings(operate):
-    site = operate(1).start()
+    site = operate(1).start().without_arrival_grace()
     site.alter(None, {"log.retention.ms": DAY_MS})
     written = {"orders": lower_retention(site), "undone": site.history("undone")}
     site.alter("undone", COMPACTED)
@@ -116,7 +119,7 @@ def test_a_backup_takes_each_later_setting_that_keeps_more(operate):
 
 
 def test_without_cuts_a_backup_opens_an_undo_window(operate):
-    site = operate(1, NO_CUTS).start()
+    site = operate(1, NO_CUTS).start().without_arrival_grace()
     site.create("orders", COLD | BRIEF)
     site.save(part="metadata")
     site.start().alter("orders", UNLIMITED)
@@ -140,7 +143,7 @@ def test_a_restart_keeps_a_retention_that_was_lowered_after_the_last_cut(operate
 
 @pytest.mark.long
 def test_a_recovered_quorum_keeps_a_retention_that_its_voter_has_missed(operate):
-    site = operate(3).start()
+    site = operate(3).start().without_arrival_grace()
     site.create("orders", COLD | BRIEF)
     site.stop(3)
     site.alter("orders", UNLIMITED)
@@ -155,7 +158,7 @@ def test_a_recovered_quorum_keeps_a_retention_that_its_voter_has_missed(operate)
 
 @GOING_BACK
 def test_a_kept_cut_brings_back_no_shorter_retention(operate):
-    site = operate(1).start()
+    site = operate(1).start().without_arrival_grace()
     site.create("orders", COLD | BRIEF)
     site.stop(1)
     _, number = give_up_an_object(site)
@@ -168,7 +171,7 @@ def test_a_kept_cut_brings_back_no_shorter_retention(operate):
 
 
 def test_a_rebuild_right_after_an_undo_has_the_restored_retention(operate):
-    site = operate(1, RARE_CUTS).start()
+    site = operate(1, RARE_CUTS).start().without_arrival_grace()
     written = lower_retention(site)
     site.cut()
     succeeded(site.command("undelete", "orders", "--restore"))

@@ -169,7 +169,7 @@ def test_expiry_and_delete_records_are_not_delayed(operate):
     site = operate(1).start()
     site.history("orders")
     assert site.delete_records("orders", site.offset("orders", wire.LATEST)) == set()
-    site.create("backfill", COLD)
+    site.create("backfill", COLD | {"retention.ms": 1})
     site.write("backfill", numbered("backfill"), 90 * DAY_MS)
     site.await_line("INFO", "orders-0", "DeleteRecords")
     site.await_line("INFO", "backfill-0", "retention")
@@ -248,7 +248,7 @@ def test_the_log_sums_up_many_changes(operate):
 
 
 def test_a_default_that_is_lowered_while_local_topics_are_deleted(operate):
-    site = operate(1, {"log.retention.check.interval.ms": 100}).start()
+    site = operate(1, {"log.retention.check.interval.ms": 100}).start().without_arrival_grace()
     topics = {"table": LOCAL | {"cleanup.policy": "compact,delete"}, "plain": LOCAL}
     for topic, settings in topics.items():
         site.create(topic, settings)

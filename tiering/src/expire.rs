@@ -1,7 +1,7 @@
 //! Decides which segments retention removes from the cold tier, without any I/O. Size limits cover
-//! both tiers. Rules: S-21, S-22.
+//! both tiers. Rules: S-21, S-22, H-16.
 
-use strandline_types::Offset;
+use strandline_types::{ArrivalGrace, Offset};
 use uuid::Uuid;
 
 use crate::manifest::{Manifest, SealedPointer, SegmentEntry, Summary};
@@ -13,6 +13,8 @@ pub struct ExpireRequest {
     pub log_start_offset: Offset,
     /// `retention.ms`, -1 for none.
     pub retention_ms: i64,
+    /// How long `retention_ms` spares a segment after its first commit.
+    pub arrival_grace: ArrivalGrace,
     /// `retention.bytes` over both tiers, -1 for none.
     pub retention_bytes: i64,
     /// Bytes of the local log that are not in the cold tier yet.
@@ -27,6 +29,8 @@ pub struct ExpireRequest {
 pub struct ExpireWithUpload {
     /// `retention.ms`, at least 0.
     pub retention_ms: i64,
+    /// How long `retention_ms` spares a segment after its first commit.
+    pub arrival_grace: ArrivalGrace,
     /// The time that a second clock has confirmed (H-2).
     pub confirmed_ms: i64,
     /// The manifest forgets the expired objects that were due by this time.
@@ -50,7 +54,9 @@ pub struct Expired {
 /// Decides for each segment, oldest first, whether it expires.
 #[derive(Debug)]
 pub(crate) struct ExpirePlan {
-    cutoff_ms: Option<i64>,
+    retention_ms: i64,
+    grace: ArrivalGrace,
+    now_ms: i64,
     excess_bytes: u64,
     pub(crate) log_start_offset: Offset,
     pub(crate) segments: u64,
@@ -68,13 +74,13 @@ impl ExpirePlan {
         max_segments: u64,
         now_ms: i64,
     ) -> Self {
-        let cutoff_ms =
-            (request.retention_ms >= 0).then(|| now_ms.saturating_sub(request.retention_ms));
         let total = tiered_bytes.saturating_add(request.local_unuploaded_bytes);
         let excess_bytes =
             u64::try_from(request.retention_bytes).map_or(0, |limit| total.saturating_sub(limit));
         Self {
-            cutoff_ms,
+            retention_ms: request.retention_ms,
+            grace: request.arrival_grace,
+            now_ms,
             excess_bytes,
             log_start_offset: manifest_log_start.max(request.log_start_offset),
             segments: 0,
@@ -89,9 +95,11 @@ impl ExpirePlan {
     pub(crate) fn removes(&mut self, entry: impl Into<Summary>) -> bool {
         let entry = entry.into();
         let below_start = entry.last_offset < self.log_start_offset;
-        let too_old = self
-            .cutoff_ms
-            .is_some_and(|cutoff| entry.retention_timestamp <= cutoff);
+        let start_ms = self
+            .grace
+            .retention_start_ms(entry.times(), self.retention_ms, self.now_ms);
+        let too_old =
+            self.retention_ms >= 0 && start_ms <= self.now_ms.saturating_sub(self.retention_ms);
         let over_size_limit = if entry.is_gap {
             // A gap (an offset range without an object) has no size. It expires if the preceding
             // segment expired or the log is still too large.
@@ -197,6 +205,7 @@ mod tests {
     const KEEP: ExpireRequest = ExpireRequest {
         log_start_offset: 0,
         retention_ms: -1,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: false,

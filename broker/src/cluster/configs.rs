@@ -197,6 +197,10 @@ impl ConfigValidator for Validator {
         self.clock.as_ref().map_or(0, Clock::now_ms)
     }
 
+    fn has_arrival_grace(&self) -> bool {
+        self.config.get().arrival_window_ms() > 0
+    }
+
     fn undo_window(&self) -> Option<UndoWindow> {
         let since_ms = self.clock.as_ref()?.now_ms();
         let length_ms = self.config.get().undo_window_ms();

@@ -33,7 +33,9 @@ use strandline_net::{CallError, Place, Placement};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
-use strandline_wire::{ErrorCode, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_TAG};
+use strandline_wire::{
+    ARRIVAL_TAG, ErrorCode, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_TAG, decode_arrival,
+};
 use tokio::runtime::Handle;
 
 use crate::broker::Broker;
@@ -402,6 +404,10 @@ impl Fetcher {
             log_start: data.log_start_offset,
             tiered_end: tagged_offset(&data, TIERED_END_TAG),
             segment_start: tagged_offset(&data, SEGMENT_START_TAG),
+            arrival: data
+                .unknown_tagged_fields
+                .get(&ARRIVAL_TAG)
+                .and_then(|value| decode_arrival(value)),
             removed_end: tagged_offset(&data, REMOVED_END_TAG).unwrap_or(0),
         };
         let records = data.records.unwrap_or_default();

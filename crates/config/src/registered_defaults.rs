@@ -35,6 +35,14 @@ impl BrokerConfig {
         self.safest_number("strandline.undo.window.ms", self.strandline.undo_window_ms)
     }
 
+    /// Returns for how long new records are safe from expiry by time, unless their retention is shorter (H-16).
+    pub fn arrival_window_ms(&self) -> i64 {
+        match self.layers.dynamic.has_third_defaults {
+            true => self.undo_window_ms(),
+            false => 0,
+        }
+    }
+
     /// Returns the longest `offsets.retention.minutes` of all brokers, in ms.
     pub fn offsets_retention_ms(&self) -> i64 {
         let own = self.settings.offsets_retention_minutes.into();

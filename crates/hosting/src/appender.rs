@@ -208,6 +208,7 @@ impl<'p> Appender<'p> {
                 .client_load
                 .record_append(batch.size_in_bytes());
             self.partition.traffic.record_append(batch.size_in_bytes());
+            self.note_age(batch.max_timestamp(), now_ms);
             self.partition
                 .log
                 .appender()
@@ -225,6 +226,7 @@ impl<'p> Appender<'p> {
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let bytes = batch.size_in_bytes();
+        let max_timestamp = batch.max_timestamp();
         let appended = self
             .partition
             .log
@@ -235,11 +237,20 @@ impl<'p> Appender<'p> {
             .client_load
             .record_append(bytes);
         self.partition.traffic.record_append(bytes);
+        self.note_age(max_timestamp, now_ms);
         if self.partition.is_replicated() {
             // Followers fetch the batch while the leader is still writing it.
             self.partition.watchers.report(Change::Appended);
         }
         Ok(appended)
+    }
+
+    #[inline]
+    fn note_age(self, max_timestamp: i64, now_ms: i64) {
+        let partition = self.partition;
+        partition
+            .late_records
+            .note(max_timestamp, now_ms, &partition.clock);
     }
 
     /// Returns `true` if the rejected batch may have overtaken one that went to the previous leader.

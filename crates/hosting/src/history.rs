@@ -2,6 +2,7 @@
 
 mod empty_holds;
 pub(crate) mod hiding;
+mod late_topics;
 mod purging;
 pub mod tails;
 mod time_checks;
@@ -11,6 +12,8 @@ use strandline_env::Shutdown;
 use strandline_metadata::Metadata;
 
 use crate::host::Host;
+
+pub use late_topics::late_topics;
 
 /// Starts that work if the cold tier is enabled. Call this before tiering starts.
 pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {

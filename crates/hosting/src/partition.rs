@@ -14,6 +14,7 @@ pub(crate) mod client_load;
 pub(crate) mod copies;
 mod error;
 mod fenced_log;
+mod late_records;
 pub(crate) mod produce_throttle;
 pub(crate) mod settings;
 pub(crate) mod suspected_damage;
@@ -33,15 +34,16 @@ use strandline_log::{Log, LogConfig, LogError};
 use strandline_metadata::PartitionImage;
 use strandline_partition::tiering::Progress;
 use strandline_partition::work::{Failure, Jobs, Kind, Memory};
-use strandline_partition::{Assignment, Ended, Members, Role, StopReason};
+use strandline_partition::{Assignment, Ended, Members, Role, Settling, StopReason};
 use strandline_replication::LeaderContext;
-use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
+use strandline_types::{ArrivalGrace, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::partition::append_room::AppendRoom;
 use crate::partition::broker_context::BrokerContext;
 use crate::partition::chain::Chain;
 use crate::partition::changed::{Armed, Scanner};
 use crate::partition::fenced_log::FencedLog;
+use crate::partition::late_records::LateRecords;
 use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
 
@@ -72,6 +74,10 @@ pub struct Partition {
     pub(crate) tombstone_retention_start: AtomicI64,
     /// Whether the log had no records when the topic's compaction was last turned on.
     was_empty_before_compaction: AtomicBool,
+    settling: Mutex<Settling>,
+    /// When the last undo window began that has made a lower `retention.ms` final.
+    purged_window_ms: Mutex<Option<i64>>,
+    pub(crate) late_records: LateRecords,
     replica: Mutex<Replica>,
     /// Held during a change of role, and while a follower changes its log.
     role_changes: Mutex<()>,
@@ -114,6 +120,9 @@ impl Partition {
             settings: ArcSwap::new(Arc::clone(&settings)),
             was_empty_before_compaction: AtomicBool::new(false),
             setting_changes: Mutex::default(),
+            settling: Mutex::default(),
+            purged_window_ms: Mutex::default(),
+            late_records: LateRecords::new(),
             armed: Armed::default(),
             is_after_unclean_election: AtomicBool::new(image.unclean_epoch().is_some()),
             replica: Mutex::new(replica),
@@ -408,6 +417,20 @@ impl Partition {
         self.settings.load_full()
     }
 
+    /// Returns how long this partition's records are safe from expiry by time after they arrive (H-16).
+    pub fn arrival_grace(&self) -> ArrivalGrace {
+        let settings = self.settings.load();
+        let mut grace = ArrivalGrace::of(settings.arrival_window_ms);
+        let length_ms = grace.length_ms(settings.bucket_retention().ms);
+        let log_end = self.log.log_end_offset();
+        grace.settled_end =
+            self.settling
+                .lock()
+                .observe(log_end, length_ms, self.clock.monotonic_ms());
+        grace.exempt_until_ms = *self.purged_window_ms.lock();
+        grace
+    }
+
     /// Applies the topic's new settings. Without any, it chooses again among the current ones, which
     /// is needed after the log's start has moved.
     pub(crate) fn configure(&self, new: Option<Arc<TopicSettings>>) {
@@ -417,6 +440,10 @@ impl Partition {
         if let Some((offset, true)) = settings.hidden(self.id.partition) {
             // This fails only if the log is closed.
             let _ = self.log.start().advance_to(offset);
+        }
+        if let Some(since_ms) = settings.purged_window_ms() {
+            // H-16: a purge may come before the leader has hidden the records.
+            *self.purged_window_ms.lock() = Some(since_ms.min(self.clock.now_ms()));
         }
         if settings.topic.cleanup_policy.compact && !self.settings().topic.cleanup_policy.compact {
             let is_empty = self.log.start().stored_offset() >= self.log.log_end_offset();
@@ -470,6 +497,8 @@ impl Partition {
             self.tombstone_retention_start
                 .store(self.log.log_end_offset(), Ordering::Release);
         }
+        self.late_records
+            .configure(config.retention().ms, log.arrival_window_ms);
         self.log.update_config(log);
         if !config.remote_storage_enable {
             // A purge may delete the tiered records.

@@ -18,6 +18,9 @@ pub struct LogConfig {
     pub retention_ms: i64,
     /// Total retention in bytes, or -1 for unlimited.
     pub retention_bytes: i64,
+    /// Records do not expire by time this soon after their segment's last write, unless
+    /// `retention_ms` is shorter. 0 turns that off (H-16).
+    pub arrival_window_ms: i64,
     /// Local retention in ms, or -1 for unlimited. Only used with `remote`. The caller must replace
     /// Kafka's value -2 with the total retention.
     pub local_retention_ms: i64,
@@ -71,6 +74,7 @@ impl Default for LogConfig {
             segment_index_bytes: 10 * 1024 * 1024,
             retention_ms: 604_800_000,
             retention_bytes: -1,
+            arrival_window_ms: 0,
             local_retention_ms: 604_800_000,
             local_retention_bytes: -1,
             min_expired_roll_bytes: 0,

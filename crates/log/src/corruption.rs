@@ -372,9 +372,12 @@ impl CorruptRange {
     pub fn write(&self, Patch(bytes): &Patch) -> Result<(), LogError> {
         let file = &*self.file;
         let start = self.damage.bytes.start;
-        let written = sys::write_all_at(file, bytes, start).and_then(|()| match self.may_resize {
-            true => sys::set_len(file, start + bytes.len() as u64),
-            false => Ok(()),
+        let written = sys::keeping_arrival(file, || {
+            sys::write_all_at(file, bytes, start)?;
+            match self.may_resize {
+                true => sys::set_len(file, start + bytes.len() as u64),
+                false => Ok(()),
+            }
         });
         let flushed = written.and_then(|()| sys::sync_data(file));
         flushed.map_err(|e| LogError::io("repair", &*self.path, e))

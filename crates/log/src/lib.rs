@@ -80,10 +80,10 @@ pub use fetch::{FetchPart, FileSlice, LogRead};
 pub use folder_names::COPIES_FOLDER;
 pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
 pub use log::{
-    AbortIndexes, Appended, Appender, Log, LogChecker, LogCompaction, LogEpochs, LogFlusher,
-    LogLifecycle, LogPosition, LogProducers, LogReader, LogRetention, LogSegments, LogStart,
-    LogSuffix, LogTruncator, LogWriter, OnWritten, RetentionOutcome, SegmentStatus, Succession,
-    TimeLookup, TimestampedOffset,
+    AbortIndexes, Appended, Appender, Log, LogArrivals, LogChecker, LogCompaction, LogEpochs,
+    LogFlusher, LogLifecycle, LogPosition, LogProducers, LogReader, LogRetention, LogSegments,
+    LogStart, LogSuffix, LogTruncator, LogWriter, OnWritten, RetentionOutcome, SegmentStatus,
+    Succession, TimeLookup, TimestampedOffset,
 };
 pub use log_dir::{
     FailedLog, KeptLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, OpenKeptLog,

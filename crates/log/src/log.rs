@@ -5,6 +5,7 @@
 
 mod abort_indexes;
 mod appender;
+mod arrivals;
 mod checker;
 mod compaction;
 mod epochs;
@@ -47,6 +48,7 @@ use resume_points::ResumePoints;
 
 pub use abort_indexes::AbortIndexes;
 pub use appender::{Appended, Appender};
+pub use arrivals::LogArrivals;
 pub use checker::LogChecker;
 pub use compaction::LogCompaction;
 pub(crate) use compaction::ProducerPosition;
@@ -75,6 +77,7 @@ pub struct Log {
     aborts: Arc<AbortIndexes>,
     start: Arc<LogStart>,
     retention: LogRetention,
+    arrivals: LogArrivals,
     compaction: LogCompaction,
     checker: LogChecker,
     truncator: LogTruncator,
@@ -100,6 +103,7 @@ impl Log {
             Self {
                 appender: Appender::new(local.clone()),
                 time_lookup: TimeLookup::new(local.clone(), reader.clone(), aborts.clone()),
+                arrivals: LogArrivals::new(local.clone()),
                 segments: LogSegments::new(local.clone()),
                 epochs: LogEpochs::new(local.clone()),
                 producers: LogProducers::new(local.clone(), aborts.clone()),
@@ -286,6 +290,11 @@ impl Log {
     /// Returns the part that moves the start offsets.
     pub fn start(&self) -> &LogStart {
         &self.start
+    }
+
+    /// Returns the part that knows when records arrived.
+    pub fn arrivals(&self) -> &LogArrivals {
+        &self.arrivals
     }
 
     /// Returns the part that deletes old segments.

@@ -75,6 +75,8 @@ pub(crate) enum WriteItem {
     Epochs(Box<str>),
     /// Add to `.txnindex` of the segment being written.
     Aborted(Box<AbortedTransaction>),
+    /// Give the file of the segment with this base offset the segment's time.
+    Arrival(Offset),
 }
 
 #[derive(Debug)]

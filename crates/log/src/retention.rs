@@ -1,6 +1,6 @@
-//! Pure functions that decide which segments local retention deletes (L-30…L-33, L-5, S-20, S-23).
+//! Pure functions that decide which segments local retention deletes (L-30…L-33, L-5, S-20, S-23, H-16).
 
-use strandline_types::Offset;
+use strandline_types::{ArrivalGrace, Offset, SegmentTimes};
 
 use crate::config::LogConfig;
 
@@ -25,6 +25,8 @@ pub(crate) struct LogFacts {
     pub(crate) high_watermark: Offset,
     /// Last offset in the remote tier, inclusive (S-20).
     pub(crate) highest_offset_in_remote_storage: Option<Offset>,
+    /// See [`ArrivalGrace::settled_end`].
+    pub(crate) settled_end: Offset,
 }
 
 /// The actions of one retention pass.
@@ -53,13 +55,24 @@ pub(crate) fn plan(
     let is_copy = config.tiers_before_deletion();
     let deletes = config.delete || is_copy;
     let is_older = |at_ms: i64, limit_ms| limit_ms >= 0 && now_ms.saturating_sub(at_ms) > limit_ms;
+    let grace = ArrivalGrace {
+        settled_end: log.settled_end,
+        // The bucket keeps the records of a copy for their grace.
+        ..ArrivalGrace::of(if is_copy { 0 } else { config.arrival_window_ms })
+    };
     let mut plan = RetentionPlan::default();
     for segment in segments {
         if segment.is_active && segment.size == 0 {
             break;
         }
         let below_start = segment.next_offset <= log.log_start; // L-30 (c)
-        let too_old = deletes && is_older(segment.largest_timestamp, retention_ms)
+        let times = SegmentTimes {
+            timestamp: segment.largest_timestamp,
+            arrival_ms: segment.modified_ms,
+            next_offset: segment.next_offset,
+        };
+        let start_ms = grace.retention_start_ms(times, retention_ms, now_ms);
+        let too_old = deletes && is_older(start_ms, retention_ms)
             || is_copy && is_older(segment.modified_ms, retention_ms);
         let too_much = deletes && excess.is_some_and(|excess| excess >= segment.size);
         let uploaded = !is_copy
@@ -68,8 +81,7 @@ pub(crate) fn plan(
                 .is_some_and(|h| segment.next_offset - 1 <= h);
         let due = below_start || too_old || too_much;
         if due && segment.is_active && config.remote && segment.next_offset <= log.high_watermark {
-            let has_expired =
-                config.delete && is_older(segment.largest_timestamp, config.retention_ms);
+            let has_expired = config.delete && is_older(start_ms, config.retention_ms);
             let is_worth_upload = segment.size >= config.min_expired_roll_bytes;
             plan.roll_active =
                 below_start || too_much || has_expired || uploaded || is_worth_upload;
@@ -106,6 +118,7 @@ mod tests {
             log_start: 0,
             high_watermark: 1000,
             highest_offset_in_remote_storage: None,
+            settled_end: 0,
         }
     }
 
@@ -138,6 +151,44 @@ mod tests {
             ..none()
         };
         assert_eq!(deleted(&[5, 5, 5], log(), &zero, 101), 1);
+    }
+
+    // H-16
+    #[test]
+    fn old_records_stay_after_their_arrival_unless_something_else_removes_them() {
+        let config = LogConfig {
+            retention_ms: 50,
+            arrival_window_ms: 20,
+            ..none()
+        };
+        assert_eq!(deleted(&[5, 5, 5], log(), &config, 520), 0);
+        assert_eq!(deleted(&[5, 5, 5], log(), &config, 521), 3);
+        let small = LogConfig {
+            retention_bytes: 10,
+            ..config
+        };
+        assert_eq!(deleted(&[5, 5, 5], log(), &small, 500), 1);
+        let trimmed = LogFacts {
+            log_start: 20,
+            ..log()
+        };
+        assert_eq!(deleted(&[5, 5, 5], trimmed, &config, 500), 2);
+        let settled = LogFacts {
+            settled_end: 10,
+            ..log()
+        };
+        assert_eq!(deleted(&[5, 5, 5], settled, &config, 400), 1);
+    }
+
+    // H-16
+    #[test]
+    fn tiered_copies_do_not_wait_for_the_grace_of_their_records() {
+        let (mut config, log) = tiered(50);
+        config.retention_ms = 50;
+        config.arrival_window_ms = 20;
+        assert_eq!(deleted(&[5, 5, 5], log, &config, 500), 2);
+        config.remote_copy_disabled = true;
+        assert_eq!(deleted(&[5, 5, 5], log, &config, 500), 0);
     }
 
     // L-30 (b)

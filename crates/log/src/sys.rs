@@ -79,6 +79,18 @@ pub(crate) fn set_len(file: &File, len: u64) -> io::Result<()> {
     Ok(())
 }
 
+/// Runs a change that adds no record to a segment, and keeps the time of its last write (H-16).
+pub(crate) fn keeping_arrival(
+    file: &File,
+    change: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
+    let modified = file.metadata().and_then(|metadata| metadata.modified());
+    change()?;
+    // The small step voids the summaries of the file. A failure only lets its records stay longer.
+    let _ = modified.and_then(|time| file.set_modified(time + std::time::Duration::from_micros(1)));
+    Ok(())
+}
+
 /// Flushes a file's data. Use [`sync_parent`] for its directory entry. Errors are never reported as
 /// a full disk: see [`flush_failed`].
 pub(crate) fn sync_data(file: &File) -> io::Result<()> {

@@ -245,6 +245,12 @@ impl Batch {
         })
     }
 
+    /// Returns the timestamp of the newest record, or -1. This is cheaper than [`Batch::header`].
+    #[inline]
+    pub fn max_timestamp(&self) -> i64 {
+        i64::from_be_bytes(array(&self.head, MAX_TIMESTAMP))
+    }
+
     /// Returns the decoded header.
     pub fn header(&self) -> BatchHeader {
         let h = &self.head;

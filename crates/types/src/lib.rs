@@ -4,6 +4,7 @@
 
 mod acl;
 mod allowance;
+mod arrival;
 mod broker_list;
 mod cluster_id;
 mod data_type;
@@ -26,6 +27,7 @@ pub use acl::{
     ResourceType,
 };
 pub use allowance::{Allowance, Rate};
+pub use arrival::{ArrivalGrace, SegmentArrival, SegmentTimes};
 pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
 pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};

@@ -4,6 +4,7 @@
 //! gap, from memory or from a file.
 
 use bytes::{BufMut, Bytes};
+use strandline_types::SegmentArrival;
 use uuid::Uuid;
 
 use crate::error::WireError;
@@ -78,6 +79,8 @@ pub struct FetchPartitionHead {
     pub removed_end: Option<i64>,
     /// Where the leader's active segment begins, for a follower that has no later record.
     pub segment_start: Option<i64>,
+    /// How long ago the first records arrived, for a follower that catches up.
+    pub arrival: Option<SegmentArrival>,
     /// Bytes of records that the caller will put into the gap.
     pub records_bytes: usize,
 }
@@ -114,8 +117,19 @@ pub const TIERED_END_TAG: i32 = 21_334;
 pub const REMOVED_END_TAG: i32 = 21_337;
 /// Tag of [`FetchPartitionHead::segment_start`].
 pub const SEGMENT_START_TAG: i32 = 21_338;
+/// Tag of [`FetchPartitionHead::arrival`].
+pub const ARRIVAL_TAG: i32 = 21_341;
 /// Tag of the encodings that a follower offers in a request, and of the envelope in a response.
 pub const ENVELOPE_TAG: i32 = 21_339;
+
+/// Reads the value of [`ARRIVAL_TAG`].
+pub fn decode_arrival(value: &[u8]) -> Option<SegmentArrival> {
+    let (end_offset, rest) = value.split_first_chunk()?;
+    Some(SegmentArrival {
+        end_offset: i64::from_be_bytes(*end_offset),
+        age_ms: i64::from_be_bytes(*rest.first_chunk()?),
+    })
+}
 
 /// Encodes a Fetch response that has only an envelope. The caller sends the envelope's bytes after
 /// these. The request's version must have tagged fields.
@@ -203,7 +217,8 @@ fn write_partition_tags(w: &mut Writer, p: &FetchPartitionHead) {
         + u32::from(p.current_leader.is_some())
         + u32::from(p.tiered_end.is_some())
         + u32::from(p.removed_end.is_some())
-        + u32::from(p.segment_start.is_some());
+        + u32::from(p.segment_start.is_some())
+        + u32::from(p.arrival.is_some());
     w.varint(count);
     if let Some(diverging) = p.diverging_epoch {
         let mut bytes = [0; 13];
@@ -225,6 +240,10 @@ fn write_partition_tags(w: &mut Writer, p: &FetchPartitionHead) {
     }
     if let Some(start) = p.segment_start {
         w.tagged(SEGMENT_START_TAG.cast_unsigned(), &start.to_be_bytes());
+    }
+    if let Some(arrival) = p.arrival {
+        let value = [arrival.end_offset, arrival.age_ms].map(i64::to_be_bytes);
+        w.tagged(ARRIVAL_TAG.cast_unsigned(), value.as_flattened());
     }
 }
 
@@ -278,6 +297,7 @@ mod tests {
             tiered_end: None,
             removed_end: None,
             segment_start: None,
+            arrival: None,
             records_bytes: records.len(),
         };
         let topic = |name: &str, id: u128, range: std::ops::Range<usize>| FetchTopicHead {

@@ -24,9 +24,10 @@ pub use call::{correlation_id, decode_response, encode_request};
 pub use error::{BodyFault, WireError};
 pub use error_code::ErrorCode;
 pub use fetch_response::{
-    AbortedTransaction, ENVELOPE_TAG, EpochEndOffset, FetchPartitionHead, FetchResponseHead,
-    FetchTopicHead, LeaderIdAndEpoch, NodeEndpoint, REMOVED_END_TAG, SEGMENT_START_TAG,
-    TIERED_END_TAG, encode_fetch_envelope, encode_fetch_response,
+    ARRIVAL_TAG, AbortedTransaction, ENVELOPE_TAG, EpochEndOffset, FetchPartitionHead,
+    FetchResponseHead, FetchTopicHead, LeaderIdAndEpoch, NodeEndpoint, REMOVED_END_TAG,
+    SEGMENT_START_TAG, TIERED_END_TAG, decode_arrival, encode_fetch_envelope,
+    encode_fetch_response,
 };
 pub use frame::{FrameLimit, frame_length};
 pub use header::{RequestHeader, parse_header};

@@ -102,7 +102,10 @@ pub(crate) fn decide(
             .undo_window()
             .map(|window| rollback::hold_all(image, window))
             .unwrap_or_default(),
-        Undo::Purge(keys) => keys.iter().filter_map(|key| purge(image, *key)).collect(),
+        Undo::Purge(keys) => keys
+            .iter()
+            .filter_map(|key| purge(image, *key, validator))
+            .collect(),
         Undo::Purged(keys) => keys.iter().flat_map(|key| purged(image, *key)).collect(),
     };
     Ok((records, ()))
@@ -229,7 +232,7 @@ fn set(topic: &str, name: &str, value: String) -> Record {
     })
 }
 
-fn purge(image: &Image, key: UndoKey) -> Option<Record> {
+fn purge(image: &Image, key: UndoKey, validator: &dyn ConfigValidator) -> Option<Record> {
     match key {
         UndoKey::Topic(id) => {
             let kept = image
@@ -245,7 +248,11 @@ fn purge(image: &Image, key: UndoKey) -> Option<Record> {
             let hold = hold.filter(|hold| !hold.record.window.is_purging)?;
             let mut record = hold.record;
             record.window.is_purging = true;
-            Some(match hold.hidden.is_empty() {
+            // H-16: the leaders must learn that records which they have not hidden yet lose their grace.
+            let ends_grace = validator.has_arrival_grace()
+                && validator.now_ms() < record.window.until_ms
+                && !record.delays_compaction;
+            Some(match hold.hidden.is_empty() && !ends_grace {
                 true => Record::EndUndo(key),
                 false => Record::RetentionHold(record),
             })

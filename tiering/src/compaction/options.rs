@@ -17,6 +17,8 @@ pub struct CompactionOptions {
     pub prefetch_bytes: u64,
     /// Maximum time by which joining segments may delay the expiry of a record, in ms.
     pub span_ms: i64,
+    /// A segment whose records were older at its commit is joined to no other one (H-16).
+    pub max_joined_age_ms: i64,
     /// Memory for keys, in bytes.
     pub memory_bytes: usize,
     /// The directory for temporary files.

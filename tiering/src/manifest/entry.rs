@@ -69,7 +69,7 @@ pub struct SegmentEntry {
     /// The true bounds of the records' timestamps. `None` for a gap, after an unreadable batch, and
     /// if release 0.5.0 or an earlier one has written the object.
     pub record_times: Option<RecordTimes>,
-    /// When the segment was committed, in ms since the Unix epoch.
+    /// When its newest records were first committed, in ms since the Unix epoch.
     pub created_ms: i64,
     /// Whether the segment contains abort markers. The object lists the aborted transactions.
     pub has_aborted: bool,
@@ -163,6 +163,22 @@ impl SegmentEntry {
             self.max_timestamp
         } else {
             self.created_ms
+        }
+    }
+
+    /// Takes the newest first commit of the segments in `old` that have some of its offsets (H-16).
+    /// Records beyond those segments arrive only now, so their entry keeps its time.
+    pub(crate) fn inherit_arrival(&mut self, old: &[Self]) {
+        let first = old.partition_point(|part| part.last_offset < self.base_offset);
+        let parts = old
+            .iter()
+            .skip(first)
+            .take_while(|part| part.base_offset <= self.last_offset);
+        let is_covered = old
+            .last()
+            .is_some_and(|last| self.last_offset <= last.last_offset);
+        if is_covered && let Some(newest_ms) = parts.map(|part| part.created_ms).max() {
+            self.created_ms = newest_ms;
         }
     }
 

@@ -2,7 +2,7 @@
 //! that retention reads the list only if something expires.
 
 use bytes::{BufMut, BytesMut};
-use strandline_types::Offset;
+use strandline_types::{Offset, SegmentTimes};
 
 use super::entry::{SealedPointer, SegmentEntry};
 use crate::wire::{DecodeError, Reader};
@@ -15,6 +15,18 @@ pub(crate) struct Summary {
     pub(crate) retention_timestamp: i64,
     pub(crate) log_bytes: u64,
     pub(crate) is_gap: bool,
+    /// The first commit. It is `i64::MIN` in the pointer of an older release, so that retention reads the list.
+    pub(crate) created_ms: i64,
+}
+
+impl Summary {
+    pub(crate) fn times(self) -> SegmentTimes {
+        SegmentTimes {
+            timestamp: self.retention_timestamp,
+            arrival_ms: self.created_ms,
+            next_offset: self.last_offset.saturating_add(1),
+        }
+    }
 }
 
 impl From<&SegmentEntry> for Summary {
@@ -24,6 +36,7 @@ impl From<&SegmentEntry> for Summary {
             retention_timestamp: entry.retention_timestamp(),
             log_bytes: entry.log_bytes,
             is_gap: entry.is_gap(),
+            created_ms: entry.created_ms,
         }
     }
 }
@@ -42,6 +55,7 @@ impl SealedPointer {
         field.put_i64(first.retention_timestamp());
         field.put_u64(first.log_bytes);
         field.put_u8(first.is_gap().into());
+        field.put_i64(first.created_ms);
         self.tagged.set(FIRST_TAG, field.freeze());
         self
     }
@@ -56,6 +70,11 @@ fn decode(field: &[u8]) -> Result<(u32, Summary), DecodeError> {
         retention_timestamp: r.i64(what)?,
         log_bytes: r.u64(what)?,
         is_gap: r.u8(what)? != 0,
+        created_ms: if r.is_at_end() {
+            i64::MIN
+        } else {
+            r.i64(what)?
+        },
     };
     Ok((removed, first))
 }

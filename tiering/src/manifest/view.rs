@@ -5,9 +5,9 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use strandline_records::RecordTimes;
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::{LeaderEpoch, Offset, SegmentTimes};
 
-use super::{Manifest, SealedLists, SealedPointer, SegmentEntry};
+use super::{Manifest, SealedLists, SealedPointer, SegmentEntry, Summary};
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::segment_object::EpochStart;
@@ -79,17 +79,18 @@ impl ManifestView {
         self.manifest.segment_count()
     }
 
-    /// Returns the first segment's timestamp, or `None` if nothing is tiered. For a sealed list of
-    /// an older release, it is a lower bound.
-    pub fn oldest_timestamp(&self) -> Option<i64> {
-        let list = self.manifest.sealed.first();
-        let entry = self.manifest.inline.first();
-        let bound = |list: &SealedPointer| list.min_timestamp.min(list.max_timestamp);
-        let sealed = list.map(|list| {
-            list.first()
-                .map_or(bound(list), |first| first.retention_timestamp)
-        });
-        sealed.or(entry.map(SegmentEntry::retention_timestamp))
+    /// Returns the first segment's times, or `None` if nothing is tiered. For a sealed list of an
+    /// older release, they are lower bounds.
+    pub fn oldest_times(&self) -> Option<SegmentTimes> {
+        let Some(list) = self.manifest.sealed.first() else {
+            return Some(Summary::from(self.manifest.inline.first()?).times());
+        };
+        let bound = SegmentTimes {
+            timestamp: list.min_timestamp.min(list.max_timestamp),
+            arrival_ms: i64::MIN,
+            next_offset: list.base_offset,
+        };
+        Some(list.first().map_or(bound, Summary::times))
     }
 
     /// Returns the start offsets of the leader epochs in the tiered range, oldest first (S-13).

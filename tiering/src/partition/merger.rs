@@ -37,6 +37,8 @@ pub struct MergeLimits {
     pub bytes: u64,
     /// Maximum time by which the merge may delay the expiry of a record.
     pub span_ms: i64,
+    /// A segment whose records were older at its commit is not merged, because that would renew its arrival (H-16).
+    pub max_age_ms: i64,
 }
 
 impl MergeLimits {
@@ -74,7 +76,10 @@ impl MergeLimits {
         let span = times.clone().max().zip(times.min());
         // Otherwise the merge would change how retention finds the age of some records.
         let with_time = parts.iter().filter(|part| part.max_timestamp >= 0).count();
+        let age_ms =
+            |part: &SegmentEntry| part.created_ms.saturating_sub(part.retention_timestamp());
         (with_time == 0 || with_time == parts.len())
+            && parts.iter().all(|part| age_ms(part) <= self.max_age_ms)
             && parts.iter().map(|part| part.log_bytes).sum::<u64>() <= self.bytes
             && span.is_some_and(|(last, first)| last.saturating_sub(first) <= self.span_ms)
     }
@@ -137,6 +142,7 @@ impl Merger {
         }
         let source = Arc::new(piece);
         let (mut entry, summary) = self.copier.copy(source, epoch, now_ms).await?;
+        entry.inherit_arrival(parts);
         entry.tagged.set(MERGED_TAG, Bytes::new());
         let due_ms = self.chain.delete_due_ms(now_ms);
         let insert = |manifest: &mut Manifest, merged: &SegmentEntry| {

@@ -151,10 +151,18 @@ impl Replacer {
             .buffer_unordered(PARALLEL_CHECKS)
             .try_collect::<()>()
             .await?;
-        let new: Vec<_> = new
+        let mut new: Vec<_> = new
             .iter()
             .map(|staged| staged.object.entry.clone())
             .collect();
+        let earlier = match old {
+            Replaced::All => view.segments_from(0).await?,
+            Replaced::Suffix(base) => view.segments_from(base).await?,
+            Replaced::These(old) => old.to_vec(),
+            Replaced::Damaged(old) => vec![old.clone()],
+        };
+        new.iter_mut()
+            .for_each(|entry| entry.inherit_arrival(&earlier));
         new.iter()
             .try_for_each(|entry| check_not_swept(view.manifest(), entry))?;
         let (mut next, unused) = match old {

@@ -162,6 +162,7 @@ impl Retention {
         let request = ExpireRequest {
             log_start_offset: 0,
             retention_ms: by.retention_ms,
+            arrival_grace: by.arrival_grace,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: false,
@@ -170,7 +171,12 @@ impl Retention {
         let deleted = self
             .delete_due(view.manifest(), by.deleted_by_ms.min(by.confirmed_ms))
             .await;
-        let is_due = view.oldest_timestamp()? <= by.confirmed_ms.saturating_sub(by.retention_ms);
+        let start_ms = by.arrival_grace.retention_start_ms(
+            view.oldest_times()?,
+            by.retention_ms,
+            by.confirmed_ms,
+        );
+        let is_due = start_ms <= by.confirmed_ms.saturating_sub(by.retention_ms);
         let planned = if is_due {
             let limit = self.expiry_limit(view.manifest(), &request, &deleted);
             self.plan_expiry(&view, &request, limit, by.confirmed_ms)

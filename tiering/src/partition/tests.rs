@@ -7,7 +7,7 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On, faulty};
 use strandline_env::Background;
 use strandline_records::{BatchBuilder, Compression};
-use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
+use strandline_types::{ArrivalGrace, BrokerId, Offset, TimestampType, TopicId};
 
 use super::uploader::append;
 use super::*;
@@ -133,6 +133,7 @@ async fn retention_remembers_where_it_stopped_in_a_sealed_list() {
     let request = ExpireRequest {
         log_start_offset: 1,
         retention_ms: 1000,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: false,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use strandline_bucket::testing::{Fault, On};
 use strandline_tiering::{ExpireRequest, TieringError};
+use strandline_types::ArrivalGrace;
 
 use crate::support::{
     Leader, Log, MemorySegment, Spec, assert_reads, faulty, id, lead, small, stores, tier,
@@ -264,6 +265,7 @@ async fn deletion_is_rejected_after_its_leadership_ends() {
         let everything = ExpireRequest {
             log_start_offset: log.next,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: false,
@@ -336,6 +338,7 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
         let request = ExpireRequest {
             log_start_offset: 0,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: 0,
             local_unuploaded_bytes: 0,
             without_grace: false,

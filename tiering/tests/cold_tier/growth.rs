@@ -109,7 +109,7 @@ async fn searches_read_a_list_only_if_it_has_their_result() {
     let leader = lead(&sized(&bucket, 8), id(0), 1).await;
     let before = store.gets();
     let now_ms = 45_000;
-    assert_eq!(leader.view().oldest_timestamp(), Some(9));
+    assert_eq!(leader.view().oldest_times().unwrap().timestamp, 9);
     assert_eq!(
         leader
             .expire(now_ms, older_than(50_000))

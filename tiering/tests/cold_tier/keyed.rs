@@ -22,6 +22,7 @@ pub(crate) fn options(now_ms: i64) -> CompactionOptions {
         parallel_uploads: 3,
         prefetch_bytes: 64 << 10,
         span_ms: i64::MAX,
+        max_joined_age_ms: i64::MAX,
         memory_bytes: 1 << 20,
         scratch_dir: std::env::temp_dir(),
         scratch_bytes: u64::MAX,

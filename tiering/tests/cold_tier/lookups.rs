@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use strandline_records::{Batch, Compression, records};
 use strandline_tiering::{AbortedTransaction, EpochStart, ExpireRequest, TimestampedOffset};
+use strandline_types::ArrivalGrace;
 
 use crate::support::{Log, Spec, faulty, id, lead, small, tier};
 
@@ -156,6 +157,7 @@ async fn epochs_are_derived_from_the_batches() {
         let request = ExpireRequest {
             log_start_offset,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: false,

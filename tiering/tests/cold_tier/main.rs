@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "tests may use the real time")]
 #![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
+mod arrival;
 mod backlog;
 mod chain;
 mod compaction;
@@ -37,6 +38,7 @@ mod sweep;
 mod upload_reads;
 
 use strandline_tiering::Leadership;
+use strandline_types::ArrivalGrace;
 
 /// The broker spawns these futures, so they must be `Send`.
 #[allow(dead_code, reason = "compiling it is the test")]
@@ -49,6 +51,7 @@ fn futures_can_be_spawned(
     let request = strandline_tiering::ExpireRequest {
         log_start_offset: 0,
         retention_ms: -1,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: false,

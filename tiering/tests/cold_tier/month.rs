@@ -27,6 +27,7 @@ async fn count(interval_ms: i64, retention_ms: i64, is_small: bool) -> ([u64; 3]
         segments: 24,
         bytes: if is_small { u64::MAX } else { 0 },
         span_ms: MergeLimits::span_ms(interval_ms, retention_ms),
+        max_age_ms: i64::MAX,
     };
     let retention = ExpireRequest {
         retention_ms,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strandline_bucket::Bucket;
 use strandline_tiering::{AbortedTransaction, EpochStart, ExpireRequest};
+use strandline_types::ArrivalGrace;
 
 use crate::support::{Log, assert_reads, bucket, id, lead, small, tier};
 
@@ -42,6 +43,7 @@ pub(crate) async fn write(bucket: &Arc<Bucket>) {
     let request = ExpireRequest {
         log_start_offset: 25,
         retention_ms: -1,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: false,
@@ -118,6 +120,7 @@ async fn buckets_of_released_versions_can_be_read_and_continued() {
         let request = ExpireRequest {
             log_start_offset: end,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: false,

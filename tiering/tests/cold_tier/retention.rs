@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
+use strandline_types::ArrivalGrace;
 
 use crate::support::{Log, assert_reads, faulty, id, lead, small, stores, tier};
 
 const KEEP: ExpireRequest = ExpireRequest {
     log_start_offset: 0,
     retention_ms: -1,
+    arrival_grace: ArrivalGrace::NONE,
     retention_bytes: -1,
     local_unuploaded_bytes: 0,
     without_grace: false,

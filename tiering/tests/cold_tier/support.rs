@@ -12,7 +12,7 @@ use strandline_tiering::{
     ExpireRequest, Expired, Leadership, MergeLimits, RemotePartition, RemotePartitionId,
     RemoteTier, RemoteTierOptions, SegmentSource, TieringError, Uploaded,
 };
-use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
+use strandline_types::{ArrivalGrace, BrokerId, Offset, TimestampType, TopicId};
 use uuid::Uuid;
 
 /// Describes a batch to generate. `timestamp` applies to its first record.
@@ -182,6 +182,7 @@ pub(crate) fn expire_below(log_start_offset: Offset) -> ExpireRequest {
     ExpireRequest {
         log_start_offset,
         retention_ms: -1,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: true,
@@ -193,6 +194,7 @@ pub(crate) fn merge_limits(segments: usize) -> MergeLimits {
         segments,
         bytes: u64::MAX,
         span_ms: i64::MAX,
+        max_age_ms: i64::MAX,
     }
 }
 

@@ -1,7 +1,10 @@
-//! The handlers of `strandline undelete`, `restore`, `cut`, `drain` and `balance`, and the audit
+//! The handlers of `strandline undelete`, `restore`, `cut`, `cluster`, `drain` and `balance`, and the audit
 //! lines of `strandline import`.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
+use strandline_hosting::history::late_topics;
 use strandline_hosting::{is_exported, topic_config};
 use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL, RequestError, Undo, UndoKey};
 use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
@@ -82,6 +85,13 @@ async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String
     groups.retain(|group_id| context.may_quietly(Describe, Resource::group(group_id)));
     groups.sort();
     groups
+}
+
+/// Lists this broker's late topics that the caller may describe.
+pub(super) fn list_late_topics(context: &RequestContext) -> BTreeMap<String, i64> {
+    let mut topics = late_topics(&context.broker.replicas);
+    topics.retain(|name, _| context.may_quietly(Describe, Resource::topic(name)));
+    topics
 }
 
 pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {

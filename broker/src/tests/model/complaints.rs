@@ -128,6 +128,7 @@ fn report_tiered_end(partition: &Partition, tiered_end: Option<i64>) {
         tiered_end,
         removed_end: 0,
         segment_start: None,
+        arrival: None,
     };
     Follower::of(partition)
         .append_fetched(&position, Bytes::new(), &offsets, 0)

@@ -327,6 +327,7 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
             tiered_end,
             removed_end: 0,
             segment_start: None,
+            arrival: None,
         };
         Follower::of(&partition)
             .append_fetched(&position, bytes::Bytes::new(), &offsets, 0)

@@ -95,7 +95,15 @@ impl History {
         if let [first, second, ..] = bases[..] {
             let oldest = self.model[PLAIN].records(first, second);
             let is_old = |at: i64| now_ms - at > self.setup.retention_ms;
+            // H-16: these retentions are shorter than the undo window.
+            let arrival = self
+                .world
+                .partition(PLAIN)
+                .log
+                .arrivals()
+                .of_segment_at(first);
             let all_old = self.setup.retention_ms >= 0
+                && arrival.is_some_and(|(_, arrival_ms)| is_old(arrival_ms))
                 && !oldest.is_empty()
                 && oldest.iter().all(|(_, r)| is_old(r.timestamp));
             let limit = self.setup.retention_bytes;

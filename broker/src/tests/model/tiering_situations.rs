@@ -15,7 +15,7 @@ use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{
     ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
 };
-use strandline_types::{BrokerId, RequiredAcks, TimestampType, TopicId};
+use strandline_types::{ArrivalGrace, BrokerId, RequiredAcks, TimestampType, TopicId};
 
 use crate::tests::model::client::Deadline;
 use crate::tests::model::plan::{APPEND_TIME, Setup, TIERED, TOPICS};
@@ -240,6 +240,7 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     let request = ExpireRequest {
         log_start_offset: 1,
         retention_ms: -1,
+        arrival_grace: ArrivalGrace::NONE,
         retention_bytes: -1,
         local_unuploaded_bytes: 0,
         without_grace: true,

@@ -134,6 +134,7 @@ const FAULTS: [Fault; 13] = [
 pub(super) fn of(
     health: &Health,
     partitions: &Partitions,
+    late_topics: &Affected,
     reports: &[(BrokerId, Status)],
     broken_links: &[String],
 ) -> Vec<Finding> {
@@ -162,6 +163,7 @@ pub(super) fn of(
         }
     }
     all.extend(of_partitions(partitions));
+    all.extend(of_late_topics(late_topics));
     let since_ms = health
         .recovery_point_ms
         .or(reports.iter().map(|report| report.1.started_ms).min());
@@ -332,6 +334,19 @@ fn of_partitions(partitions: &Partitions) -> Vec<Finding> {
         });
     }
     all
+}
+
+fn of_late_topics(late: &Affected) -> Option<Finding> {
+    let summary = match late.count {
+        0 => return None,
+        1 => "1 topic receives records that are already past its retention.".to_owned(),
+        count => format!("{count} topics receive records that are already past their retention."),
+    };
+    let action = "Raise retention.ms now to keep these records. They expire within the undo window, or at once in an upgraded cluster. If their timestamps are wrong, correct the producer.";
+    Some(Finding {
+        topics: late.topics.clone(),
+        ..finding(Warning, summary, action)
+    })
 }
 
 fn finding(severity: Severity, summary: String, action: &'static str) -> Finding {

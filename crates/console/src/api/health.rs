@@ -1,6 +1,6 @@
 //! Collects the facts about the brokers, the quorum and the partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::response::Response;
 use strandline_config::HostPort;
@@ -77,12 +77,23 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         import: import(&call, reports),
         as_of_ms: reports.freshness.as_of_ms,
     };
-    health.findings = findings::of(&health, &partitions, &reports.each, &broken_links);
+    let late = late_topics(&call, reports);
+    health.findings = findings::of(&health, &partitions, &late, &reports.each, &broken_links);
     health.status = health
         .findings
         .first()
         .map_or(Severity::Ok, |finding| finding.severity);
     Ok(json(&health))
+}
+
+fn late_topics(call: &Call, reports: &Answers<Status>) -> Affected {
+    let names = reports.each.iter().flat_map(|report| &report.1.late_topics);
+    let names = BTreeSet::from_iter(names);
+    let visible = names.iter().copied().filter(|name| call.may_see(name));
+    Affected {
+        count: names.len(),
+        topics: visible.take(MAX_NAMED_TOPICS).cloned().collect(),
+    }
 }
 
 fn import(call: &Call, reports: &Answers<Status>) -> Option<Import> {

@@ -67,6 +67,9 @@ pub(crate) struct Status {
     pub(crate) scrubbed_ms: Option<i64>,
     #[serde(default)]
     pub(crate) import_lag_ms: i64,
+    /// The topics that receive records which are past their retention.
+    #[serde(default)]
+    pub(crate) late_topics: Vec<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use strandline_hosting::Partition;
 use strandline_tiering::ExpireRequest;
-use strandline_types::Offset;
+use strandline_types::{ArrivalGrace, Offset};
 
 use crate::error::{Result, unavailable};
 use crate::model::topics::Removal;
@@ -32,6 +32,8 @@ pub(crate) async fn predict(partition: &Partition, limits: Limits, now_ms: i64) 
         let request = ExpireRequest {
             log_start_offset: start,
             retention_ms: limits.retention_ms,
+            // The operator must also see the records that go only after their grace.
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: limits.retention_bytes,
             local_unuploaded_bytes: local.iter().map(|extent| extent.bytes).sum(),
             without_grace: false,

@@ -1,7 +1,7 @@
 //! Lists this broker's disks and faults.
 
 use strandline_hosting::tiering::lag;
-use strandline_hosting::{health, repair};
+use strandline_hosting::{health, history, repair};
 
 use crate::backend::Node;
 use crate::model::health::Disk;
@@ -51,6 +51,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         damaged_in_bucket: damage.in_bucket,
         scrubbed_ms: damage.scrubbed_ms,
         import_lag_ms: node.backend.import_lag_ms(),
+        late_topics: history::late_topics(&host.replicas).into_keys().collect(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_ms,
         disks: disks.collect(),

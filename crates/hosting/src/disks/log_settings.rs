@@ -25,6 +25,7 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
         segment_index_bytes: unsigned(topic.segment_index_bytes),
         retention_ms: topic.retention_ms,
         retention_bytes: topic.retention_bytes,
+        arrival_window_ms: 0,
         local_retention_ms: topic.local_retention_ms,
         local_retention_bytes: topic.local_retention_bytes,
         min_expired_roll_bytes: 0,

@@ -13,7 +13,7 @@ use strandline_metadata::{HideRecordsRecord, Image, Metadata, Undo};
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_telemetry::data_log::{self, Event};
 use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
-use strandline_types::{Offset, Retention};
+use strandline_types::{ArrivalGrace, Offset, Retention};
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -147,9 +147,15 @@ impl Search {
         let last = last
             .filter(|last| last.0 == retention)
             .map_or(0, |last| last.1);
+        // H-16: the window lasts as long as the grace of the records that were there at its start.
+        let arrival_grace = ArrivalGrace {
+            exempt_until_ms: Some(partition.settings().hold.as_ref()?.record.window.since_ms),
+            ..partition.arrival_grace()
+        };
         let request = ExpireRequest {
             log_start_offset: range.start.max(last),
             retention_ms: retention.ms,
+            arrival_grace,
             retention_bytes: retention.bytes,
             local_unuploaded_bytes: lag::untiered_bytes(partition),
             without_grace: false,

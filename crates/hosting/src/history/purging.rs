@@ -3,7 +3,7 @@
 //! The exporter does this for the cluster. **Crash safety**: an entry is marked
 //! as purging before the first deletion, and leaves the metadata after the last one.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -193,6 +193,7 @@ async fn is_store_full(host: &Host) -> bool {
 pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
     let warnings = Throttle::new(60_000);
     let mut pause = INTERVAL;
+    let mut earlier = HashSet::new();
     loop {
         host.clock.tick(pause).await;
         let image = metadata.image();
@@ -206,7 +207,13 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
             .collect();
         let mut done = Vec::new();
         let count = keys.len();
+        let waited = std::mem::replace(&mut earlier, keys.iter().copied().collect());
         for key in keys {
+            if has_hidden_nothing(&image, key) {
+                // H-16: the leaders get one round to see this purge.
+                done.extend(waited.contains(&key).then_some(key));
+                continue;
+            }
             let (topic_id, topic) = topic_of(&image, key);
             match delete(host, &image, tier, key).await {
                 Ok(true) => done.push(key),
@@ -233,6 +240,14 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
             tracing::debug!(%error, "cannot record a purge");
         }
     }
+}
+
+fn has_hidden_nothing(image: &Image, key: UndoKey) -> bool {
+    let UndoKey::Retention(id) = key else {
+        return false;
+    };
+    let hold = image.undo().hold(id);
+    image.topics().by_id(id).is_some() && hold.is_some_and(|hold| hold.hidden.is_empty())
 }
 
 /// Returns `true` once the chains no longer have the records.

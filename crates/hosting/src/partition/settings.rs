@@ -33,6 +33,8 @@ pub(crate) struct TopicSettings {
     pub(crate) hold: Option<Arc<RetentionHold>>,
     /// Whether followers in other zones fetch through the bucket (Z-2).
     pub(crate) replicates_through_bucket: bool,
+    /// The undo window, if new records are safe from expiry during it (H-16). Otherwise 0.
+    pub(crate) arrival_window_ms: i64,
     producer_id_expiration_ms: i64,
     cheap: CheapDefaults,
     is_importing: bool,
@@ -71,6 +73,7 @@ impl TopicSettings {
             ends_tiering: is_off && TopicConfig::ends_tiering(overrides),
             compacts_in_bucket: TopicConfig::compacts_in_bucket(overrides),
             hold,
+            arrival_window_ms: broker.arrival_window_ms(),
             producer_id_expiration_ms: live.producer_id_expiration_ms(),
         })
     }
@@ -112,6 +115,17 @@ impl TopicSettings {
         hold.map_or(own, |hold| own.longest(hold.record.previous))
     }
 
+    /// Returns when the undo window began, while it makes a lower `retention.ms` final.
+    pub(crate) fn purged_window_ms(&self) -> Option<i64> {
+        let hold = &self.hold.as_ref()?.record;
+        let by_time = Retention {
+            ms: self.topic.retention().ms,
+            ..hold.previous
+        };
+        (hold.window.is_purging && by_time.is_shorter_than(hold.previous))
+            .then_some(hold.window.since_ms)
+    }
+
     /// Returns the offset below which a lowered retention has removed records, and whether that is final.
     pub(crate) fn hidden(&self, index: i32) -> Option<(Offset, bool)> {
         let hold = self.hold.as_ref()?;
@@ -128,6 +142,7 @@ impl TopicSettings {
             log.compact = true;
             log.delete = false;
         }
+        log.arrival_window_ms = self.arrival_window_ms;
         log.is_importing = self.is_importing;
         if self.cheap.local_retention_ms.is_some() {
             log.min_expired_roll_bytes = MIN_EXPIRED_ROLL_BYTES;

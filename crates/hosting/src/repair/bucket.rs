@@ -164,8 +164,7 @@ impl ObjectRepair<'_> {
             remote,
             epoch,
             io: self.io,
-            // Retention takes this time for records without a timestamp.
-            now_ms: damaged.created_ms,
+            now_ms: partition.clock.now_ms(),
             max_ranges: 1,
         };
         let offsets = remote.repairer().offsets_to_repair(damaged);

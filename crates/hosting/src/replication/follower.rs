@@ -16,7 +16,7 @@ use strandline_replication::{
     CleanedCopy, EpochPosition, Resumption, may_append, resume_compacted, should_skip_tiered,
     truncation_offset,
 };
-use strandline_types::{BrokerId, LeaderEpoch, Offset};
+use strandline_types::{BrokerId, LeaderEpoch, Offset, SegmentArrival};
 use tokio::sync::oneshot;
 
 use crate::partition::wait::Wait;
@@ -71,6 +71,8 @@ pub struct LeaderOffsets {
     pub removed_end: Offset,
     /// Where the leader has rolled. With the same segments, one upload frees the disks of all replicas.
     pub segment_start: Option<Offset>,
+    /// When the records arrived at the leader, if this follower copies them late (H-16).
+    pub arrival: Option<SegmentArrival>,
 }
 
 /// The result of applying a fetch response on a follower.
@@ -288,6 +290,11 @@ impl<'p> Follower<'p> {
             }
             log.appender().append_as_follower(batch, now_ms)?;
             roll_with_leader()?;
+        }
+        if let Some(arrival) = offsets.arrival {
+            let arrival_ms = now_ms.saturating_sub(arrival.age_ms);
+            log.arrivals()
+                .backdate(position.offset..arrival.end_offset, arrival_ms);
         }
         self.adopt_offsets(position, offsets)?;
         Ok(Followed::Appended(self.partition.log.log_end_offset()))

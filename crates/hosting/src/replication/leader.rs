@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use strandline_metadata::AlterPartition;
 use strandline_replication::{LeaderState, ReplicaFetch, must_confirm_leadership};
-use strandline_types::{BrokerId, LeaderEpoch, Offset};
+use strandline_types::{BrokerId, LeaderEpoch, Offset, SegmentArrival};
 
 use crate::partition::changed::Scanner;
 use crate::partition::{Partition, PartitionError};
-use crate::tiering::entry;
+use crate::tiering::{entry, snapshot};
 
 /// How often DeleteRecords checks whether the followers have moved their log start.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -256,6 +256,29 @@ impl<'p> Leader<'p> {
         is_tiered
             .then(|| self.partition.log.segments().active_base_offset())
             .filter(|base| *base >= offset.max(1))
+    }
+
+    /// Returns when the committed records at `offset` arrived, so that a new replica does not renew their
+    /// grace (H-16). The bucket has that time for a tiered log.
+    #[inline]
+    pub fn arrival_at(self, offset: Offset) -> Option<SegmentArrival> {
+        let is_catching_up = offset < self.partition.log.high_watermark();
+        is_catching_up.then(|| self.committed_arrival_at(offset))?
+    }
+
+    fn committed_arrival_at(self, offset: Offset) -> Option<SegmentArrival> {
+        let partition = self.partition;
+        if partition.settings().arrival_window_ms == 0
+            || !partition.config().cleanup_policy.delete
+            || snapshot::is_uploading(partition)
+        {
+            return None;
+        }
+        let (end_offset, arrival_ms) = partition.log.arrivals().of_segment_at(offset)?;
+        let second = &partition.broker_context.second_clock;
+        let now_ms = second.likely_ms(snapshot::now(&partition.clock));
+        let age_ms = now_ms.saturating_sub(arrival_ms);
+        (age_ms > 0).then_some(SegmentArrival { end_offset, age_ms })
     }
 
     /// Returns the offset after the tiered records, or `None` if this leader does not know it.

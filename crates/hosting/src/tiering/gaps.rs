@@ -20,14 +20,15 @@ pub(crate) async fn find(
 ) -> Result<Option<Range<Offset>>, TieringError> {
     let mut log = snapshot::log_state(&partition.log);
     let now_ms = partition.clock.now_ms();
-    if plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)).is_none() {
+    if plan::missing_offsets(&log, &snapshot::chain_state(partition, remote, now_ms)).is_none() {
         return Ok(None);
     }
     // An upload may have succeeded just before the outage.
     remote.uploader().commit_written(epoch, now_ms).await?;
     remote.chain().refresh_for_gap().await?;
     log.log_start = partition.log.start().stored_offset();
-    let Some(gap) = plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)) else {
+    let Some(gap) = plan::missing_offsets(&log, &snapshot::chain_state(partition, remote, now_ms))
+    else {
         return Ok(None);
     };
     let dropped_end = partition.replica().dropped_end;

@@ -86,7 +86,7 @@ pub(super) fn take(
         log: log_state(log),
         chain: remote
             .as_ref()
-            .map(|remote| chain_state(remote, now.wall_ms)),
+            .map(|remote| chain_state(partition, remote, now.wall_ms)),
         pressures: partition.broker_context.pressures(),
         is_store_full: is_store_full(partition),
         is_replicated: partition.is_replicated(),
@@ -184,13 +184,23 @@ pub(super) fn log_state(log: &Log) -> LogState {
 }
 
 /// Describes the cached manifest, without the sizes.
-pub(super) fn chain_state(remote: &RemotePartition, now_ms: i64) -> ChainState {
+pub(super) fn chain_state(
+    partition: &Partition,
+    remote: &RemotePartition,
+    now_ms: i64,
+) -> ChainState {
     let view = remote.view();
+    let retention_ms = partition.settings().bucket_retention().ms;
+    let retention_start_ms = |times| {
+        partition
+            .arrival_grace()
+            .retention_start_ms(times, retention_ms, now_ms)
+    };
     let has_pending_deletes = !view.manifest().pending_deletes.is_empty();
     ChainState {
         log_start: view.log_start_offset(),
         end: view.end_offset(),
-        oldest_timestamp: view.oldest_timestamp(),
+        oldest_timestamp: view.oldest_times().map(retention_start_ms),
         has_pending_deletes,
         has_due_deletes: has_pending_deletes && remote.retention().has_due_deletes(now_ms),
         was_taken_over: remote.chain().was_taken_over(),

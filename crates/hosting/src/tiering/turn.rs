@@ -223,6 +223,7 @@ impl<'a> TierTurn<'a> {
         let request = ExpireRequest {
             log_start_offset: limits.log_start,
             retention_ms: confirmed_ms.map_or(-1, |_| limits.retention_ms),
+            arrival_grace: self.partition.arrival_grace(),
             retention_bytes: limits.retention_bytes,
             local_unuploaded_bytes: limits.untiered_bytes,
             without_grace: limits.without_grace,
@@ -275,7 +276,9 @@ impl<'a> TierTurn<'a> {
     fn after_expiry(&mut self, remote: &RemotePartition, result: Done) -> Done {
         let log = snapshot::log_state(&self.partition.log);
         let now_ms = self.partition.clock.now_ms();
-        if result.is_ok() || plan::must_expire_first(&log, &snapshot::chain_state(remote, now_ms)) {
+        if result.is_ok()
+            || plan::must_expire_first(&log, &snapshot::chain_state(self.partition, remote, now_ms))
+        {
             return result;
         }
         self.step_failures
@@ -297,6 +300,10 @@ impl<'a> TierTurn<'a> {
             segments: MERGE_SEGMENTS,
             bytes: u64::try_from(config.segment_bytes).unwrap_or(0),
             span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
+            max_age_ms: self
+                .partition
+                .arrival_grace()
+                .max_joined_age_ms(config.retention().ms),
         };
         let merged = remote.merger().merge(limits, self.epoch, now_ms).await;
         self.step_failures

@@ -191,6 +191,7 @@ impl Uploader<'_> {
         let now = snapshot::now(&self.partition.clock);
         Some(ExpireWithUpload {
             retention_ms: plan.retention_ms?,
+            arrival_grace: partition.arrival_grace(),
             confirmed_ms: partition.broker_context.second_clock.confirmed_ms(now)?,
             deleted_by_ms: partition
                 .with_progress(self.epoch, |progress| progress.deleted_by_ms)?,

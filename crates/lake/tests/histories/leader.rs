@@ -18,7 +18,7 @@ use strandline_tiering::{
     ExpireRequest, Leadership, MergeLimits, RemotePartition, RemotePartitionId, RemoteTier,
     RemoteTierOptions, TableKeys, TableState, TieringError,
 };
-use strandline_types::{BrokerId, Offset, TopicId};
+use strandline_types::{ArrivalGrace, BrokerId, Offset, TopicId};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use uuid::Uuid;
@@ -270,6 +270,7 @@ impl Leader {
         let request = ExpireRequest {
             log_start_offset,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: true,
@@ -287,6 +288,7 @@ impl Leader {
             segments: 2,
             bytes: u64::MAX,
             span_ms: i64::MAX,
+            max_age_ms: i64::MAX,
         };
         let now_ms = self.world.now_ms();
         let _ = self.remote.merger().merge(limits, self.epoch, now_ms).await;

@@ -1,7 +1,7 @@
 //! Pure functions that compute a log's cleanable range, dirty ratio and segment groups (L-40, L-45,
 //! L-49).
 
-use strandline_types::Offset;
+use strandline_types::{ArrivalGrace, Offset};
 
 use crate::config::LogConfig;
 use crate::segment::SegmentId;
@@ -147,6 +147,7 @@ pub(crate) struct SealedView {
     pub(crate) offset_entries: u32,
     pub(crate) time_entries: u32,
     pub(crate) modified_ms: i64,
+    pub(crate) largest_timestamp: i64,
 }
 
 /// Returns true if `next` can be merged into the segment being written (`group`), assuming that all
@@ -161,7 +162,13 @@ pub(crate) fn can_merge(group: &GroupFacts, next: &SealedView, config: &LogConfi
     let has_room = group.size + next.size <= config.segment_bytes
         && fits(group.offset_entries, next.offset_entries, 8)
         && fits(group.time_entries, next.time_entries, 12);
-    (has_room || group.size == 0) && next.next_offset - 1 - group.base_offset <= i64::from(i32::MAX)
+    // H-16: the group's records would get the later arrival of `next`.
+    let max_age_ms =
+        ArrivalGrace::of(config.arrival_window_ms).max_joined_age_ms(config.retention_ms);
+    let renews_arrival =
+        config.delete && next.modified_ms.saturating_sub(next.largest_timestamp) > max_age_ms;
+    (has_room && !renews_arrival || group.size == 0)
+        && next.next_offset - 1 - group.base_offset <= i64::from(i32::MAX)
 }
 
 #[cfg(test)]
@@ -304,12 +311,31 @@ mod tests {
                 incarnation: 0,
             },
             modified_ms: 0,
+            largest_timestamp: 0,
             next_offset: 1000,
             size: 40,
             offset_entries: 10,
             time_entries: 10,
         };
         assert!(can_merge(&group, &next, &config));
+        // H-16
+        let deleting = LogConfig {
+            delete: true,
+            retention_ms: 700,
+            arrival_window_ms: 100,
+            ..config
+        };
+        let joins = |modified_ms| {
+            can_merge(
+                &group,
+                &SealedView {
+                    modified_ms,
+                    ..next
+                },
+                &deleting,
+            )
+        };
+        assert!(joins(600) && !joins(601));
         assert!(!can_merge(
             &group,
             &SealedView { size: 41, ..next },

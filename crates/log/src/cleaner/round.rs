@@ -238,7 +238,7 @@ impl<'r> Round<'r> {
             }
             open.old.push(segment.id);
             open.old_bytes += segment.size;
-            open.modified_ms = segment.modified_ms;
+            open.modified_ms = open.modified_ms.max(segment.modified_ms);
             group = Some(open);
         }
         group.map_or(Ok(()), |last| self.close(last, &pass))

@@ -251,7 +251,7 @@ pub(super) fn release_preallocated(folder: &Path, base: Offset) -> Result<(), Lo
 fn trim(file: &File, metadata: &Metadata) -> std::io::Result<()> {
     let needed_bytes = metadata.len().next_multiple_of(metadata.blksize().max(1));
     if metadata.blocks() * 512 > needed_bytes {
-        sys::set_len(file, metadata.len())?;
+        sys::keeping_arrival(file, || sys::set_len(file, metadata.len()))?;
     }
     Ok(())
 }

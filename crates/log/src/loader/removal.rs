@@ -46,7 +46,10 @@ pub(crate) fn remove_segments(folder: &Path, bases: &[Offset]) -> Result<(), Log
 /// Shortens the segment at `base` to `size` bytes.
 pub(crate) fn truncate_segment(folder: &Path, base: Offset, size: u64) -> Result<(), LogError> {
     let path = SegmentFile::Log.path(folder, base);
-    let truncate = |file: File| sys::set_len(&file, size).and_then(|()| sys::sync_data(&file));
+    let truncate = |file: File| {
+        sys::keeping_arrival(&file, || sys::set_len(&file, size))?;
+        sys::sync_data(&file)
+    };
     with_marker(folder, || {
         let truncated = sys::open(&path, true).and_then(truncate);
         truncated.map_err(|e| LogError::io("truncate", path, e))

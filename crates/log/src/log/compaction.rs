@@ -128,6 +128,7 @@ impl LogCompaction {
                 offset_entries: s.offset_index.len(),
                 time_entries: s.time_index.len(),
                 modified_ms: s.modified_ms,
+                largest_timestamp: s.largest_timestamp(),
             });
         Ok(views.collect())
     }

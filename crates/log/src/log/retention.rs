@@ -1,6 +1,7 @@
 //! Deletes the segments that local retention has expired (L-5, L-30…L-33, S-20).
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_types::Offset;
@@ -49,6 +50,7 @@ pub struct LogRetention {
     tombstones: Arc<Tombstones>,
     /// Segments whose files could not be renamed. The next pass retries them.
     failed_deletions: Mutex<Vec<Segment>>,
+    settled_end: AtomicI64,
 }
 
 impl LogRetention {
@@ -62,7 +64,13 @@ impl LogRetention {
             start,
             tombstones,
             failed_deletions: Mutex::default(),
+            settled_end: AtomicI64::new(0),
         }
+    }
+
+    /// Lets the records below `end` expire even if their segment's last write seems to be in the future (H-16).
+    pub fn set_settled_end(&self, end: Offset) {
+        self.settled_end.store(end, Ordering::Relaxed);
     }
 
     /// Runs one pass of local retention. A tiered log only deletes segments up to
@@ -204,6 +212,7 @@ impl LogRetention {
             },
             high_watermark: offsets.high_watermark.min(offsets.written_end),
             highest_offset_in_remote_storage,
+            settled_end: self.settled_end.load(Ordering::Relaxed),
         };
         let mut config = state.config.clone();
         // K-4: the chain may have records whose tombstones this log lacks. Only the whole log can replace it.

@@ -14,10 +14,11 @@ use std::io::{self, IoSlice};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::UNIX_EPOCH;
 
 use parking_lot::RwLock;
 use strandline_records::Batch;
-use strandline_types::Offset;
+use strandline_types::{Offset, millis_or_zero};
 
 use crate::dir::DirShared;
 use crate::dir_log::Flush;
@@ -273,6 +274,11 @@ impl LogWriter {
         match item {
             WriteItem::Batch(_) => Ok(()),
             WriteItem::Roll(roll) => self.roll_files(dir, roll),
+            WriteItem::Arrival(base) => {
+                // A failure only lets the records stay longer after a restart.
+                let _ = self.write_arrival(*base);
+                Ok(())
+            }
             WriteItem::Epochs(text) => {
                 let path = self.local.folder().join(leader_epochs::FILE_NAME);
                 sys::replace_file(&path, text.as_bytes(), false)?;
@@ -301,6 +307,14 @@ impl LogWriter {
                 Ok(())
             }
         }
+    }
+
+    fn write_arrival(&self, base: Offset) -> Option<()> {
+        let modified_ms = self.local.lock_state().segments.at_mut(base)?.modified_ms;
+        let path = SegmentFile::Log.path(&self.local.folder(), base);
+        let file = sys::open(&path, false).ok()?;
+        file.set_modified(UNIX_EPOCH + millis_or_zero(modified_ms))
+            .ok()
     }
 
     fn target(&self) -> Option<Target> {

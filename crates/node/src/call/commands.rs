@@ -1,5 +1,7 @@
 //! The calls of the operator's commands. Any broker takes them, unless a comment names the leader.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use strandline_balancer::messages::Report;
 use strandline_metadata::UndoKey;
@@ -26,6 +28,8 @@ crate::calls! {
     pub Abandon(LostBrokers) -> Vec<Waiting>, Command "abandon";
     /// Like [`Undelete`], but first deletes the topic that has the name.
     pub Replace(Undo) -> (), Command "replace";
+    /// Lists the topics for which this broker accepts records that are past their retention, with their age in ms.
+    pub ListLateTopics -> BTreeMap<String, i64>, Command "list_late_topics";
     /// Takes a cut.
     pub TakeCut -> TakenCut, Command "take_cut";
     /// Lists the kept cuts.

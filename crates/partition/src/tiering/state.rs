@@ -124,7 +124,7 @@ pub struct ChainState {
     pub log_start: Offset,
     /// Offset after the last segment, if there is one.
     pub end: Option<Offset>,
-    /// The first segment is not older than this timestamp.
+    /// The retention of the first segment counts from this time, or a later one. It includes the grace after an arrival (H-16).
     pub oldest_timestamp: Option<i64>,
     /// Size of the tiered records. Only used with `retention.bytes`.
     pub bytes: u64,

@@ -140,6 +140,7 @@ impl Pass<'_, '_> {
             segments: MAX_GROUP,
             bytes: u64::MAX,
             span_ms: options.span_ms,
+            max_age_ms: options.max_joined_age_ms,
         };
         has_room
             && !group.is_split

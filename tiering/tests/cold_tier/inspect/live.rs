@@ -7,6 +7,7 @@ use strandline_bucket::Bucket;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_tiering::ExpireRequest;
 use strandline_tiering::FindingKind::{Orphan, Recent};
+use strandline_types::ArrivalGrace;
 
 use super::{EPOCH_AT, fill, found, keys, objects, patch, put, verify, verify_at};
 use crate::support::{Log, faulty};
@@ -45,6 +46,7 @@ async fn retention_and_pruning_during_any_read_are_no_problem() {
         let request = ExpireRequest {
             log_start_offset: 100,
             retention_ms: -1,
+            arrival_grace: ArrivalGrace::NONE,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
             without_grace: true,

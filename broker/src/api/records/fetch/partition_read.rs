@@ -8,7 +8,7 @@ use strandline_fetch_session::{
 use strandline_hosting::{Aborted, Partition, PartitionError, Visible};
 use strandline_log::{EpochEnd, FetchPart, LogRead};
 use strandline_net::{FileRange, Part, Share};
-use strandline_types::{BrokerId, Offset, TopicName};
+use strandline_types::{BrokerId, Offset, SegmentArrival, TopicName};
 use strandline_wire::ErrorCode;
 
 use crate::error_codes;
@@ -71,6 +71,8 @@ pub(super) struct PartitionRead {
     pub(super) removed_end: Option<Offset>,
     /// Where a follower should roll its log.
     pub(super) segment_start: Option<Offset>,
+    /// When the records arrived. Only set for followers that catch up.
+    pub(super) arrival: Option<SegmentArrival>,
 }
 
 impl PartitionRead {
@@ -91,6 +93,7 @@ impl PartitionRead {
             tiered_end: None,
             removed_end: None,
             segment_start: None,
+            arrival: None,
         }
     }
 

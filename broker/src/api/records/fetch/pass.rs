@@ -292,6 +292,7 @@ impl<'a> Pass<'a> {
                 };
             result.segment_start =
                 Leader::of(partition).segment_start_from(request.fetch.fetch_offset);
+            result.arrival = Leader::of(partition).arrival_at(request.fetch.fetch_offset);
             result.removed_end =
                 Leader::of(partition).removed_end_above(request.fetch.fetch_offset);
         }

@@ -150,6 +150,7 @@ fn partition_head(
         tiered_end: read.tiered_end,
         removed_end: read.removed_end,
         segment_start: read.segment_start,
+        arrival: read.arrival,
         records_bytes: read.bytes,
     }
 }

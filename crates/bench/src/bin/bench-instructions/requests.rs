@@ -188,6 +188,7 @@ fn encode_fetch(api: Api, partitions: i32) -> Outcome<()> {
         tiered_end: None,
         removed_end: None,
         segment_start: None,
+        arrival: None,
         records_bytes: 100_000,
     };
     let response = FetchResponseHead {

@@ -1,19 +1,26 @@
 //! The `strandline cluster` command.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
+use futures::future::join_all;
 use serde_json::{Value, json};
-use strandline_client::{Client, Error, Router};
+use strandline_client::{Client, Error, RequestMode, Router, To};
+use strandline_node::call::commands::ListLateTopics;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::operate::nodes;
 use crate::admin::options::ConnectOptions;
+use crate::admin::requests;
 use crate::admin::user_text::note;
 use crate::exit::Output;
 use crate::progress::count;
+
+/// A broker that hangs must not delay the rest of the output for longer.
+const LATE_TOPICS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The arguments of `strandline cluster`.
 #[derive(Debug, Args)]
@@ -55,12 +62,13 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             .count();
         let id = metadata.cluster_id.as_deref();
         let voters = voters(router).await;
+        let late = late_topics(router).await;
         let topics = metadata
             .topics
             .iter()
             .filter(|topic| !topic.is_internal)
             .count();
-        let mut down = std::collections::BTreeSet::from_iter(
+        let mut down = BTreeSet::from_iter(
             all()
                 .flat_map(|partition| &partition.replica_nodes)
                 .map(|replica| replica.0),
@@ -80,7 +88,7 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
         let mut listing = Listing::new(json!({
             "cluster_id": id, "brokers": brokers, "voters": voters.as_ref().ok(),
             "down": down, "topics": topics, "partitions": all().count(),
-            "offline": offline, "under_replicated": short,
+            "offline": offline, "under_replicated": short, "past_retention": late,
         }));
         listing.has_problems = options.check && offline + short > 0;
         let listing = listing.line(&title).table(
@@ -89,6 +97,11 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
         );
         let listing = down.iter().fold(listing, |listing, id| {
             listing.line(&format!("broker {id} has replicas, and is down"))
+        });
+        let listing = late.iter().fold(listing, |listing, topic| {
+            listing.line(&format!(
+                "topic {topic} receives records that are already past its retention: raise retention.ms to keep them"
+            ))
         });
         let listing = match voters {
             Ok(_) => listing.table("voters", &["voter", "role", "lag"]),
@@ -121,6 +134,25 @@ async fn wait_for(router: &Router, brokers: usize) -> Result<(), Error> {
         }
         router.clock().sleep(Duration::from_secs(1)).await;
     }
+}
+
+/// Leaves out the brokers that do not respond, or that are too old for the question.
+async fn late_topics(router: &Router) -> BTreeSet<String> {
+    let ask = async |id| {
+        let reply = requests::send(router, To::Broker(id), &ListLateTopics, RequestMode::Plain);
+        router
+            .clock()
+            .timeout(LATE_TOPICS_TIMEOUT, reply)
+            .await
+            .ok()?
+            .ok()
+    };
+    let replies = join_all(router.brokers().into_iter().map(ask)).await;
+    replies
+        .into_iter()
+        .flatten()
+        .flat_map(|topics| topics.into_keys())
+        .collect()
 }
 
 async fn voters(router: &Router) -> Result<Vec<Value>, Error> {

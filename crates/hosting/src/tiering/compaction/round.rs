@@ -203,6 +203,10 @@ impl Round {
                 ..0 => i64::MAX,
                 ms => MergeLimits::span_ms(topic.segment_ms, ms),
             },
+            max_joined_age_ms: self
+                .partition
+                .arrival_grace()
+                .max_joined_age_ms(topic.retention().ms),
             memory_bytes,
             scratch_dir: self.partition.log.log_dir().to_path_buf(),
             // The logs need the rest.
