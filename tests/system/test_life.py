@@ -68,6 +68,12 @@ def test_a_year_of_the_main_job_levels_off_and_is_replayed_exactly():
     assert 0 < outcome.replayed < outcome.written
 
 
+@pytest.mark.long(reason="test_backfill.py has the ordinary case")
+def test_a_backfill_survives_while_hours_pass():
+    mix = Mix(("three_replicas", "table", "groups"), 10)
+    assert "backfill" in check(History(0, mix, ((Step("backfill", 0), Step("hours_pass", 0)),))).actions
+
+
 @pytest.mark.long
 def test_a_file_is_applied_while_a_broker_crashes():
     mix = Mix(("three_replicas", *TOPICS, *CLIENTS, "import", "acls"), 10)

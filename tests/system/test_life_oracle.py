@@ -52,6 +52,12 @@ def test_only_retention_and_compaction_remove_records(keys, topic, offsets, days
     assert rules(records.judge(ledger, served(ledger, offsets, days))) == expected
 
 
+def test_a_backfill_stays_for_the_undo_window():
+    ledger = written("a")
+    ledger.writes[0].age_s = 30 * DAY
+    assert [rules(records.judge(ledger, served(ledger, [], days))) for days in (30.9, 31)] == [["lost"], []]
+
+
 def test_a_read_that_stops_must_not_skip_records_before_that():
     ledger = written("abcd")
     assert rules(records.judge(ledger, served(ledger, [0, 1], end=2, obstacle="error"))) == []

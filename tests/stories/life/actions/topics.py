@@ -1,5 +1,6 @@
 """An operator changes, trims, deletes and undeletes topics, and changes ACLs."""
 
+import functools
 import time
 import uuid
 from typing import Any
@@ -8,8 +9,10 @@ import access
 import wire
 from checks import require
 from life.actions.turn import MACHINES, TOPICS, Turn, action
-from life.mix import BRIEF, COMPACT, EVENTS, HOUR, IMPORTED, ROWS
-from life.oracle.facts import NEVER, Topic
+from life.clients.producers import Session
+from life.mix import BRIEF, COMPACT, DAY, EVENTS, HOUR, IMPORTED, ROWS
+from life.oracle.facts import NEVER, Place, Topic
+from life.oracle.space import SEGMENT_S
 from life.stage import rules_of
 from life.world.node import GUEST
 
@@ -178,23 +181,56 @@ def delete_and_undelete(turn: Turn) -> None:
         topic.exists = True
 
 
+def may_be_replaced(turn: Turn, topic: Topic) -> bool:
+    return topic.name not in (EVENTS, *IMPORTED, turn.stage.mix.queue_topic)
+
+
+def replace(turn: Turn, topic: Topic) -> None:
+    doomed = [write for write in turn.ledger.of(*topic.places) if write.is_finished]
+    with turn.destroying(topic.places, since_at=0, spares_tiered=False, drops_offsets=True):
+        entry = delete(turn, topic)
+    if turn.chance.random() < 0.5:
+        undelete(turn, entry, "--purge")
+    for write in doomed:
+        write.deleted_time = time.time()
+    successor = rules_of(turn.stage.mix, topic.name)
+    successor.pauses = topic.pauses - {TIERING, PAUSE}
+    turn.stage.create(successor)
+    successor.note_creation()
+    turn.ledger.topics[topic.name] = successor
+
+
 @action(TOPICS, MACHINES)
 def delete_for_good(turn: Turn) -> None:
     """A topic is deleted, and a new one takes its name."""
-    if topic := turn.topic(lambda it: it.name not in (EVENTS, *IMPORTED, turn.stage.mix.queue_topic)):
+    if topic := turn.topic(lambda it: may_be_replaced(turn, it)):
         turn.did(topic)
-        doomed = [write for write in turn.ledger.of(*topic.places) if write.is_finished]
-        with turn.destroying(topic.places, since_at=0, spares_tiered=False, drops_offsets=True):
-            entry = delete(turn, topic)
-        if turn.chance.random() < 0.5:
-            undelete(turn, entry, "--purge")
-        for write in doomed:
-            write.deleted_time = time.time()
-        successor = rules_of(turn.stage.mix, topic.name)
-        successor.pauses = topic.pauses - {TIERING, PAUSE}
-        turn.stage.create(successor)
-        successor.note_creation()
-        turn.ledger.topics[topic.name] = successor
+        replace(turn, topic)
+
+
+@action(TOPICS, MACHINES)
+def backfill(turn: Turn) -> None:
+    """A mirror writes records that are past their retention. Only in a new topic do no younger ones precede them."""
+    if not (topic := turn.topic(lambda it: not it.is_compacted and may_be_replaced(turn, it))):
+        return
+    is_new = turn.chance.random() < 0.8
+    turn.did(topic, "new" * is_new)
+    if is_new:
+        replace(turn, topic)
+    # The next punctual record rolls the segment.
+    age_s = topic.retention_s + SEGMENT_S + DAY
+    client = turn.stage.shared.client()
+
+    def write(place: Place) -> bool:
+        Session(client).send([turn.stage.shared.payloads.make(place, age_s=age_s) for _ in range(3)])
+        return True
+
+    for place in topic.places:
+        turn.waits.until("client_stalls", functools.partial(write, place))
+    for _ in range(2):
+        turn.let_clients_work()
+        turn.site.clock.leap(HOUR)
+    turn.hold()
 
 
 @action(TOPICS)

@@ -49,7 +49,9 @@ class Payloads:
         self.ledger, self.chance, self.numbers = ledger, random.Random(seed), itertools.count()
         self.counts: Counter[Place] = Counter()
 
-    def make(self, place: Place, transaction: Transaction | None = None, size: int = 80, is_noise: bool = False) -> Payload:
+    def make(
+        self, place: Place, transaction: Transaction | None = None, size: int = 80, is_noise: bool = False, age_s: float = 0
+    ) -> Payload:
         """Returns a record that is already in the ledger. Noise cannot be compressed."""
         number = next(self.numbers)
         self.counts[place] += 1
@@ -62,7 +64,7 @@ class Payloads:
         elif value and self.ledger.topics[place.topic].has_schemas:
             is_new = self.counts[place] > RECORDS_BEFORE_CHANGE and number % 2
             value = avro.encode({"text": value.decode("latin-1"), "note": "a note", "added": number if is_new else None})
-        content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
-        write = Write(place, content, time.monotonic(), transaction)
+        content = content_of(key, value, int((time.time() - age_s) * 1000), [(HEADER, b"%d" % number)])
+        write = Write(place, content, time.monotonic(), transaction, age_s=age_s)
         self.ledger.add(write)
         return Payload(write, value)

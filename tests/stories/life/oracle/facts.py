@@ -7,7 +7,10 @@ import math
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from life.mix import DAY
+
 NEVER = math.inf
+UNDO_WINDOW_S = DAY
 
 
 class Place(NamedTuple):
@@ -71,10 +74,20 @@ class Write:
     """When an audit first found it below the start of its partition."""
     deleted_time: float = NEVER
     """When its topic was deleted for good."""
+    age_s: float = 0
+    """How old its timestamp was when it was sent."""
 
     @property
     def time(self) -> float:
         return self.content.timestamp_ms / 1000
+
+    @property
+    def arrival_time(self) -> float:
+        return self.time + self.age_s
+
+    def expiry_time(self, retention_s: float) -> float:
+        """Returns when it may expire: after its retention, and after the grace that follows its arrival."""
+        return max(self.time + retention_s, self.arrival_time + min(retention_s, UNDO_WINDOW_S))
 
     @property
     def committed_at(self) -> float:

@@ -40,8 +40,7 @@ class Absences:
         return write.content.checksum is None and write.time + DELETE_RETENTION_S <= self.view.time
 
     def is_explained(self, write: Write) -> bool:
-        age_s = self.view.time - write.time
-        if write.may_go or age_s >= self.topic.retention_s:
+        if write.may_go or self.view.time >= write.expiry_time(self.topic.retention_s):
             return True
         if not self.topic.is_compacted:
             return False

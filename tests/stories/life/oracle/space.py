@@ -6,10 +6,10 @@ from statistics import quantiles
 from typing import NamedTuple
 
 from life.mix import DAY
-from life.oracle.facts import NEVER, Finding, Write
+from life.oracle.facts import NEVER, UNDO_WINDOW_S, Finding, Write
 from life.oracle.ledger import Ledger
 
-SEGMENT_S, UPLOAD_DELAY_S, UNDO_WINDOW_S = 7 * DAY, DAY, DAY
+SEGMENT_S, UPLOAD_DELAY_S = 7 * DAY, DAY
 # A leap can pass a deadline by almost a day, and the delay before the deletion starts only then.
 LEAPS_S = 2 * DAY
 TOLERANCE = 1.15
@@ -31,7 +31,7 @@ def erasures(ledger: Ledger) -> dict[Write, float]:
         for write in sorted(ledger.below(place, 2**63), key=lambda it: -(it.offset or 0)):
             found[write] = later.get(write.content.key, NEVER)
             if write.committed_at < NEVER:
-                later[write.content.key] = write.time
+                later[write.content.key] = write.arrival_time
     return found
 
 
@@ -48,7 +48,7 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
         for write in writes:
             topic = ledger.topics[write.place.topic]
             deadlines = {
-                "expired_stays": write.time + topic.retention_s + span_s + 2 * UPLOAD_DELAY_S + ledger.disturbed_s,
+                "expired_stays": write.expiry_time(topic.retention_s) + span_s + 2 * UPLOAD_DELAY_S + ledger.disturbed_s,
                 "erased_stays": erased.get(write, NEVER) + 2 * topic.max_lag_s,
                 "removed_stays": unused_since + UNDO_WINDOW_S,
                 "deleted_stays": write.deleted_time + UNDO_WINDOW_S,
