@@ -9,7 +9,7 @@ use bytes::Bytes;
 use strandline_types::Offset;
 
 /// The tag of a partition's [`SkipQuery`] in the request, and of its [`Skips`] in the response.
-pub const SKIPS_TAG: i32 = 21_341;
+pub const SKIPS_TAG: i32 = 21_342;
 /// A response has at most this many ranges per partition.
 const MAX_RANGES: usize = 256;
 
