@@ -1,5 +1,6 @@
 """A store that fails for a while ends no consumer, and a refusal keeps its error (F-68)."""
 
+import base64
 import time
 
 import pytest
@@ -17,8 +18,10 @@ LEADER_NOT_AVAILABLE = 5
 LONG_WAIT = {"remote.fetch.max.wait.ms": 30_000}
 
 
-def failing(topic, fault):
-    return lambda request: fault if request.operation == "download" and f"/{topic}" in request.key else None
+def failing(site, topic, fault):
+    [found] = site.call("Metadata", 12, {"Topics": [{"Name": topic}]})["Topics"]
+    topic_id = base64.urlsafe_b64encode(found["TopicId"]).decode().rstrip("=")
+    return lambda request: fault if request.operation == "download" and f"/{topic_id}/" in request.key else None
 
 
 def test_an_outage_empties_a_fetch_and_a_denial_fails_it(operate, s3):
@@ -29,11 +32,11 @@ def test_an_outage_empties_a_fetch_and_a_denial_fails_it(operate, s3):
         queue = Queue(site, "orders").subscribe()
         with wire.Connection(site.bootstrap, timeout=60) as connection:
             for fault, isolation in ((RESET, UNCOMMITTED), (THROTTLE, COMMITTED)):
-                store.hook = failing("orders", fault)
+                store.hook = failing(site, "orders", fault)
                 found = fetch(connection, "orders", 0, isolation)
                 assert (found["ErrorCode"], found["HighWatermark"], bool(found["Records"])) == (0, 20, False)
 
-            store.hook = failing("orders", RESET)
+            store.hook = failing(site, "orders", RESET)
             topics = [{"Topic": name, "Partitions": [{"PartitionMaxBytes": 1 << 20}]} for name in ("orders", "other")]
             response = messages.call(connection, "Fetch", 12, {"MaxBytes": 1 << 20, "Topics": topics})
             assert not messages.errors(response)
@@ -51,7 +54,7 @@ def test_an_outage_empties_a_fetch_and_a_denial_fails_it(operate, s3):
 
             eventually(has_failed_again, "a failed read of the queue")
 
-            store.hook = failing("orders", DENY)
+            store.hook = failing(site, "orders", DENY)
             assert fetch(connection, "orders", 0)["ErrorCode"] == wire.KAFKA_STORAGE_ERROR
 
         # The first attempt of this lookup fails, and the broker repeats it.
