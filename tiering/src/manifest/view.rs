@@ -12,6 +12,9 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::segment_object::EpochStart;
 
+/// A read by time waits for at most this many sealed lists, to learn what it may skip.
+const MAX_LOADS_FOR_PROOFS: usize = 32;
+
 /// An immutable view of a partition's cold tier. It is cheap to create and safe to keep.
 #[derive(Debug, Clone)]
 pub struct ManifestView {
@@ -222,7 +225,7 @@ impl ManifestView {
     }
 
     /// Returns the parts of `offsets` that are proven to have no record with one of the `times`, in
-    /// order (S-9). An unreadable sealed list proves nothing.
+    /// order (S-9). A sealed list proves nothing if it is unreadable, or not worth its download.
     pub async fn offsets_outside(
         &self,
         times: &RangeInclusive<i64>,
@@ -242,11 +245,21 @@ impl ManifestView {
         let proven = |entry: &SegmentEntry| {
             is_proof(entry.record_times).then(|| within(entry.base_offset, entry.last_offset))
         };
-        for pointer in &self.manifest.sealed {
+        let mut loads = 0;
+        for (at, pointer) in self.manifest.sealed.iter().enumerate() {
             let part = within(pointer.base_offset, pointer.last_offset);
             if part.is_empty() || is_proof(pointer.record_times()) {
                 add(part);
-            } else if let Ok(list) = self.lists.get(&self.keys, pointer).await {
+                continue;
+            }
+            if self.lists.cached(pointer).is_none() {
+                let next = self.manifest.sealed.get(at + 1);
+                if loads == MAX_LOADS_FOR_PROOFS || !may_have_proofs(pointer, next, times) {
+                    continue;
+                }
+                loads += 1;
+            }
+            if let Ok(list) = self.lists.get(&self.keys, pointer).await {
                 live(pointer, &list)
                     .iter()
                     .filter_map(proven)
@@ -356,4 +369,18 @@ fn live<'a>(pointer: &SealedPointer, list: &'a [SegmentEntry]) -> &'a [SegmentEn
 fn first_ending_at(entries: &[SegmentEntry], offset: Offset) -> Option<&SegmentEntry> {
     let at = entries.partition_point(|entry| entry.last_offset < offset);
     entries.get(at)
+}
+
+/// Returns `true` if some segments of the list probably have bounds that exclude the `times`.
+fn may_have_proofs(
+    pointer: &SealedPointer,
+    next: Option<&SealedPointer>,
+    times: &RangeInclusive<i64>,
+) -> bool {
+    let has_bounds = |list: &SealedPointer| list.record_times().is_some();
+    // Of the lists that older releases have begun, only the last one has segments with bounds.
+    let may_have_bounds = has_bounds(pointer) || next.is_none_or(has_bounds);
+    let is_inside =
+        times.contains(&pointer.min_timestamp) && times.contains(&pointer.max_timestamp);
+    may_have_bounds && !is_inside
 }

@@ -4,6 +4,7 @@ use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 use std::sync::Arc;
 
+use strandline_bucket::Op;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::RemotePartition;
 use strandline_types::{Offset, TimestampType};
@@ -105,4 +106,19 @@ async fn objects_of_older_releases_and_gaps_are_never_skipped() {
         partition.upload(source, log.next, 7000).await.unwrap();
     }
     assert_eq!(outside(&partition, 50_000..=60_000).await, [(210, 310)]);
+}
+
+#[tokio::test]
+async fn only_the_lists_at_the_ends_of_a_range_are_downloaded() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = bucket(&format!("file://{}", folder.path().display()));
+    let specs = (1..=60).map(|at| vec![crate::support::Spec::plain(1, 20, 1000 * at)]);
+    let log = Log::new(&Vec::from_iter(specs));
+    log.upload(&lead(&tier(small(&store)), id(0), 2).await)
+        .await;
+    let partition = lead(&tier(small(&store)), id(0), 3).await;
+    assert!(partition.view().manifest().sealed.len() > 10);
+    let before = store.metrics().requests(Op::Get, "ok");
+    assert_eq!(outside(&partition, 6500..=42_500).await, [(0, 6), (42, 60)]);
+    assert_eq!(store.metrics().requests(Op::Get, "ok") - before, 2);
 }
