@@ -116,13 +116,13 @@ impl SegmentCopier {
             source.max_lateness_ms(),
         );
         let bucket = Arc::clone(&self.bucket);
-        let may_be_merged = source.may_be_merged();
+        let max_mergeable_span_ms = source.max_mergeable_span_ms();
         let summary = self
             .transfers
             .send(bucket, key, source, writer, is_backlog)
             .await?;
         let mut entry = entry(name, &summary, now_ms);
-        if !may_be_merged {
+        if entry.max_timestamp.saturating_sub(entry.min_timestamp) > max_mergeable_span_ms {
             entry.tagged.set(MERGED_TAG, Bytes::new());
         }
         Ok((entry, summary))

@@ -90,6 +90,8 @@ pub(crate) struct Segment {
     pub(crate) first_timestamp: i64,
     /// Timestamp of the first record. It is not stored, so a restart may leave `i64::MAX`.
     pub(crate) base_timestamp: i64,
+    /// The smallest timestamp that appends have shown, or `i64::MAX`. It is not stored.
+    min_timestamp: i64,
     pub(crate) lateness: Lateness,
     pub(crate) created_ms: i64,
     /// When the first batch arrived; meaningless while the segment is empty.
@@ -128,6 +130,7 @@ impl Segment {
             offset_of_max_timestamp: -1,
             first_timestamp: NO_TIMESTAMP,
             base_timestamp: i64::MAX,
+            min_timestamp: i64::MAX,
             lateness: Lateness::default(),
             created_ms: now_ms,
             first_append_ms: now_ms,
@@ -161,6 +164,7 @@ impl Segment {
                 TimestampType::LogAppendTime => h.max_timestamp,
             };
         }
+        self.note_oldest(h, 0);
         if timestamp_of_records(h) > self.max_timestamp {
             self.max_timestamp = h.max_timestamp;
             self.offset_of_max_timestamp = h.last_offset();
@@ -208,6 +212,24 @@ impl Segment {
         } else {
             self.first_append_ms
         }
+    }
+
+    /// Notes the oldest record of a batch, which precedes the first one by at most `lateness_ms`.
+    #[inline]
+    pub(crate) fn note_oldest(&mut self, h: &BatchHeader, lateness_ms: u64) {
+        let first = match h.attributes.timestamp_type() {
+            TimestampType::CreateTime => h.base_timestamp,
+            TimestampType::LogAppendTime => h.max_timestamp,
+        };
+        if first >= 0 && h.record_count > 0 {
+            let oldest = first.saturating_sub_unsigned(lateness_ms).max(0);
+            self.min_timestamp = self.min_timestamp.min(oldest);
+        }
+    }
+
+    /// Like [`Segment::oldest_timestamp`], with the late records that this process has appended.
+    pub(crate) fn smallest_timestamp(&self) -> i64 {
+        self.oldest_timestamp().min(self.min_timestamp)
     }
 
     /// Returns the timestamp for time-based retention: the maximum timestamp, or the modification

@@ -103,6 +103,11 @@ impl SegmentEntry {
         self.encoding == Encoding::Gap
     }
 
+    /// Returns `true` if a merge, a compaction or a joining upload has given the object its whole span.
+    pub fn is_merged(&self) -> bool {
+        self.tagged.get(MERGED_TAG).is_some()
+    }
+
     /// Returns the id of the cluster that owns the object, if that is another cluster.
     pub fn lender(&self) -> Option<&str> {
         let field = self.tagged.get(LENDER_TAG);

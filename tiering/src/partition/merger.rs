@@ -89,7 +89,7 @@ impl MergeLimits {
 pub(super) fn may_be_merged(entry: &SegmentEntry) -> bool {
     !entry.is_gap()
         && entry.object_bytes < SMALL_BYTES
-        && entry.tagged.get(MERGED_TAG).is_none()
+        && !entry.is_merged()
         && entry.lender().is_none()
 }
 

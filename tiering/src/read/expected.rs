@@ -23,7 +23,7 @@ impl ExpectedRead {
     }
 }
 
-/// What lies ahead of a reader, in bytes.
+/// What is ahead of a reader, in bytes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Ahead {
     /// At least the size of all batches that the reader may see.

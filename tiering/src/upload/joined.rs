@@ -15,8 +15,8 @@ use crate::upload::source::SegmentSource;
 pub struct JoinedRange {
     earlier: Vec<LogRange>,
     last: LogRange,
-    /// See [`SegmentSource::may_be_merged`].
-    pub may_be_merged: bool,
+    /// [`SegmentSource::max_mergeable_span_ms`], if the range has several segments.
+    pub max_mergeable_span_ms: i64,
 }
 
 impl JoinedRange {
@@ -47,7 +47,7 @@ impl JoinedRange {
         Ok(Some(Self {
             earlier,
             last,
-            may_be_merged: true,
+            max_mergeable_span_ms: i64::MAX,
         }))
     }
 
@@ -119,7 +119,10 @@ impl SegmentSource for JoinedRange {
             .try_fold(0, |most, part| Some(part.max_lateness_ms?.max(most)))
     }
 
-    fn may_be_merged(&self) -> bool {
-        self.may_be_merged
+    fn max_mergeable_span_ms(&self) -> i64 {
+        match self.earlier.is_empty() {
+            true => i64::MAX,
+            false => self.max_mergeable_span_ms,
+        }
     }
 }

@@ -35,9 +35,9 @@ pub trait SegmentSource: Send + Sync + 'static {
     fn max_lateness_ms(&self) -> Option<u64> {
         None
     }
-    /// Returns `false` if the range already covers as much time as a merged object.
-    fn may_be_merged(&self) -> bool {
-        true
+    /// Returns the most time that the object may cover, if a merge is to add more.
+    fn max_mergeable_span_ms(&self) -> i64 {
+        i64::MAX
     }
     /// Returns how the upload joins and compresses the batches, if it does.
     fn recompression(&self) -> Option<Recompression> {
@@ -82,8 +82,8 @@ impl<S: SegmentSource> SegmentSource for Recompressed<S> {
         self.0.is_local_log()
     }
 
-    fn may_be_merged(&self) -> bool {
-        self.0.may_be_merged()
+    fn max_mergeable_span_ms(&self) -> i64 {
+        self.0.max_mergeable_span_ms()
     }
 
     fn recompression(&self) -> Option<Recompression> {
@@ -122,8 +122,8 @@ impl SegmentSource for WithProducers {
     fn max_lateness_ms(&self) -> Option<u64> {
         self.0.max_lateness_ms()
     }
-    fn may_be_merged(&self) -> bool {
-        self.0.may_be_merged()
+    fn max_mergeable_span_ms(&self) -> i64 {
+        self.0.max_mergeable_span_ms()
     }
     fn recompression(&self) -> Option<Recompression> {
         self.0.recompression()

@@ -233,7 +233,7 @@ pub(super) fn segments_from(log: &Log, from: Offset) -> Vec<Segment> {
             bytes: status.bytes,
             is_sealed: at < sealed,
             has_timestamps: status.has_timestamps,
-            oldest_timestamp: status.first_timestamp,
+            oldest_timestamp: status.smallest_timestamp,
             largest_timestamp: status.largest_timestamp,
         })
         .collect()

@@ -206,17 +206,21 @@ impl Uploader<'_> {
 
     /// Returns the records of the plan's first object.
     async fn range(&self, plan: Upload) -> Result<Option<JoinedRange>, TieringError> {
-        let Some(joined) = self.join(&plan) else {
-            return Ok(None);
-        };
-        let log = Arc::clone(&self.partition.log);
-        let limit = plan.limit.min(joined.end);
-        let open = move || JoinedRange::of(&log, plan.from, limit, plan.is_late);
-        let mut range = on_disk(self.io, open).await?;
-        if let Some(range) = &mut range {
-            range.may_be_merged = joined.may_be_merged;
+        let mut from = plan.from;
+        while from < plan.limit
+            && let Some(joined) = self.join(&Upload { from, ..plan })
+        {
+            let log = Arc::clone(&self.partition.log);
+            let limit = plan.limit.min(joined.end);
+            let open = move || JoinedRange::of(&log, plan.from, limit, plan.is_late);
+            if let Some(mut range) = on_disk(self.io, open).await? {
+                range.max_mergeable_span_ms = joined.max_mergeable_span_ms;
+                return Ok(Some(range));
+            }
+            // Compaction has left no batch in the rest of these segments.
+            from = joined.end;
         }
-        Ok(range)
+        Ok(None)
     }
 
     async fn upload(

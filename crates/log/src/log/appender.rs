@@ -126,11 +126,11 @@ impl Appender {
             batch.set_offset_and_epoch(header.base_offset, epoch);
             let lateness_ms = batch.max_lateness_ms();
             let appended = self.append_locked(&dir, &mut state, batch, &header, marker, now_ms);
-            state
-                .segments
-                .active_mut()
-                .lateness
-                .add(&header, lateness_ms);
+            let active = state.segments.active_mut();
+            active.lateness.add(&header, lateness_ms);
+            if let Some(lateness_ms @ 1..) = lateness_ms {
+                active.note_oldest(&header, lateness_ms);
+            }
             appended
         };
         dir.tail.enforce();

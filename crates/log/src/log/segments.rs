@@ -41,6 +41,8 @@ pub struct SegmentStatus {
     pub has_timestamps: bool,
     /// The oldest known timestamp of its first batch, or -1. Without timestamps, its first append.
     pub first_timestamp: i64,
+    /// The same for all its batches. It omits late records from before the last start.
+    pub smallest_timestamp: i64,
     /// The timestamp from which retention measures its age.
     pub largest_timestamp: i64,
 }
@@ -89,6 +91,7 @@ impl LogSegments {
                 has_aborts: segment.has_aborts,
                 has_timestamps: segment.max_timestamp >= 0,
                 first_timestamp: segment.oldest_timestamp(),
+                smallest_timestamp: segment.smallest_timestamp(),
                 largest_timestamp: segment.largest_timestamp(),
             })
             .collect()

@@ -28,7 +28,7 @@ pub struct Segment {
     pub is_sealed: bool,
     /// Whether a record has a timestamp. Otherwise the next two fields are times of appends.
     pub has_timestamps: bool,
-    /// The time at which it starts.
+    /// The smallest known timestamp of its records.
     pub oldest_timestamp: i64,
     /// The timestamp from which retention measures its age.
     pub largest_timestamp: i64,
@@ -39,9 +39,9 @@ pub struct Segment {
 pub struct Joined {
     /// Offset after the last segment. It can be above the upload's limit.
     pub end: Offset,
-    /// Whether a merge may add another span to the object. The bound on erasure allows that only
-    /// for the records of one upload delay.
-    pub may_be_merged: bool,
+    /// The most time that a joined object may cover, if a merge is to add another span to it. The
+    /// bound on erasure allows one upload delay.
+    pub max_mergeable_span_ms: i64,
 }
 
 /// Returns `true` if the first un-tiered segment is sealed, and waits for nothing.
@@ -151,8 +151,7 @@ pub fn join(
     }
     Some(Joined {
         end: all.next_offset,
-        may_be_merged: all.next_offset == first.next_offset
-            || all.span_ms() <= settings.max_delay_ms.saturating_add(SCAN_SLACK_MS),
+        max_mergeable_span_ms: settings.max_delay_ms.saturating_add(SCAN_SLACK_MS),
     })
 }
 

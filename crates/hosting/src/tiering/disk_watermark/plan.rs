@@ -39,6 +39,7 @@ mod tests {
             let segment = |(next_offset, first_append_ms)| SegmentStatus {
                 has_timestamps: true,
                 first_timestamp: 0,
+                smallest_timestamp: 0,
                 largest_timestamp: 0,
                 next_offset,
                 bytes: 100,

@@ -138,14 +138,3 @@ fn only_a_late_upload_joins_a_segment_that_is_not_due() {
         }
     }
 }
-
-#[test]
-fn an_object_that_covers_more_than_the_upload_delay_is_not_merged() {
-    assert!(joined(|_, _, _| {}).may_be_merged);
-    assert!(!joined(|settings, _, _| settings.max_delay_ms = HOUR_MS).may_be_merged);
-    let alone = joined(|settings, upload, _| {
-        settings.max_delay_ms = 1;
-        upload.limit = 10;
-    });
-    assert!(alone.may_be_merged);
-}
