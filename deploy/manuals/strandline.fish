@@ -671,7 +671,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand produce" -s h -l h
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -l from -d 'The inclusive start: start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h' -r
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -l to -d 'The exclusive end, in the same forms. Records that arrive after the command\'s start are left out' -r
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -s o -l offset -d 'Replaces --from and --to with a range as in rpk or kcat, such as 100:200, @2026-01-01:1h or s@1767225600000' -r
-complete -c strandline -n "__fish_strandline_using_subcommand consume" -l max-lateness -d 'Ends a partition at its first record that is this much after the time in --to, such as 10m. Otherwise the command reads to the end, because any later record may have an older timestamp' -r
+complete -c strandline -n "__fish_strandline_using_subcommand consume" -l max-lateness -d 'Ends a partition at its first record that is this much after the time in --to, such as 10m. Otherwise the command reads all later records that the broker cannot prove to be outside the range' -r
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -s p -l partition -d 'Partitions, separated by commas. The default is all' -r
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -l last -d 'Starts at the last this many records of each partition, within --from and --to' -r
 complete -c strandline -n "__fish_strandline_using_subcommand consume" -s n -l max-records -d 'Stops after this many records' -r
