@@ -4,6 +4,8 @@ import json
 import os
 import time
 
+import pytest
+
 import wire
 from console_api import Api
 from operated import COLD, DAY_MS, LOCAL, eventually, numbered, succeeded
@@ -54,6 +56,27 @@ def test_a_purge_right_after_the_change_ignores_the_grace(operate):
         site.alter(topic, {"retention.ms": DAY_MS})
         succeeded(site.command("undelete", topic, "--purge"))
         eventually(lambda topic=topic: site.offset(topic, wire.EARLIEST) == 20, "the expiry")
+
+
+@pytest.mark.parametrize("settings", [{}, LOCAL | {"cleanup.policy": "compact,delete"}], ids=["not-uploaded", "local-compacted"])
+def test_a_purge_ignores_the_grace_of_records_on_the_disk(operate, settings):
+    site = operate(1).start()
+    site.create("orders", settings | {"retention.ms": 3 * MONTH_MS})
+    site.write("orders", numbered("old"), MONTH_MS)
+    site.cut()
+    site.alter("orders", {"retention.ms": DAY_MS})
+    eventually(lambda: site.command("undelete", "orders", "--purge").returncode == 0, "the purge")
+    eventually(lambda: site.offset("orders", wire.EARLIEST) == 20, "the expiry")
+
+
+def test_a_size_limit_does_not_end_the_grace(operate):
+    site = operate(1).start()
+    written = site.history("orders", age_ms=MONTH_MS)
+    site.history("control", {"retention.ms": 3 * MONTH_MS}, MONTH_MS)
+    site.alter("orders", {"retention.bytes": 1 << 40})
+    site.alter("control", {"retention.ms": DAY_MS})
+    eventually(lambda: site.offset("control", wire.EARLIEST) == 20, "the records to be hidden")
+    assert site.read("orders") == written
 
 
 def test_a_move_of_the_replica_does_not_renew_the_arrival(operate):

@@ -71,6 +71,7 @@ pub(crate) async fn apply_image(
         return;
     }
     broker.replicas.expect(&image);
+    strandline_hosting::history::follow_purged_copies(&broker.replicas, &image);
     let racks = image.cluster().brokers();
     broker
         .zones

@@ -14,6 +14,7 @@ use strandline_metadata::Metadata;
 use crate::host::Host;
 
 pub use late_topics::late_topics;
+pub use purging::follow_purged_copies;
 
 /// Starts that work if the cold tier is enabled. Call this before tiering starts.
 pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {

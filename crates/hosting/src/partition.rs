@@ -34,7 +34,7 @@ use strandline_log::{Log, LogConfig, LogError};
 use strandline_metadata::PartitionImage;
 use strandline_partition::tiering::Progress;
 use strandline_partition::work::{Failure, Jobs, Kind, Memory};
-use strandline_partition::{Assignment, Ended, Members, Role, Settling, StopReason};
+use strandline_partition::{Assignment, Ended, GraceExceptions, Members, Role, StopReason};
 use strandline_replication::LeaderContext;
 use strandline_types::{ArrivalGrace, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 
@@ -74,9 +74,7 @@ pub struct Partition {
     pub(crate) tombstone_retention_start: AtomicI64,
     /// Whether the log had no records when the topic's compaction was last turned on.
     was_empty_before_compaction: AtomicBool,
-    settling: Mutex<Settling>,
-    /// When the last undo window began that has made a lower `retention.ms` final.
-    purged_window_ms: Mutex<Option<i64>>,
+    pub(crate) grace_exceptions: Mutex<GraceExceptions>,
     pub(crate) late_records: LateRecords,
     replica: Mutex<Replica>,
     /// Held during a change of role, and while a follower changes its log.
@@ -120,8 +118,7 @@ impl Partition {
             settings: ArcSwap::new(Arc::clone(&settings)),
             was_empty_before_compaction: AtomicBool::new(false),
             setting_changes: Mutex::default(),
-            settling: Mutex::default(),
-            purged_window_ms: Mutex::default(),
+            grace_exceptions: Mutex::default(),
             late_records: LateRecords::new(),
             armed: Armed::default(),
             is_after_unclean_election: AtomicBool::new(image.unclean_epoch().is_some()),
@@ -143,6 +140,7 @@ impl Partition {
                     partition.on_written(written);
                 }
             }));
+        partition.follow_lowering(&settings, 0);
         partition.configure(Some(settings));
         partition.abort_imported();
         partition
@@ -420,15 +418,19 @@ impl Partition {
     /// Returns how long this partition's records are safe from expiry by time after they arrive (H-16).
     pub fn arrival_grace(&self) -> ArrivalGrace {
         let settings = self.settings.load();
-        let mut grace = ArrivalGrace::of(settings.arrival_window_ms);
-        let length_ms = grace.length_ms(settings.bucket_retention().ms);
-        let log_end = self.log.log_end_offset();
-        grace.settled_end =
-            self.settling
-                .lock()
-                .observe(log_end, length_ms, self.clock.monotonic_ms());
-        grace.exempt_until_ms = *self.purged_window_ms.lock();
-        grace
+        self.grace_exceptions.lock().apply(
+            ArrivalGrace::of(settings.arrival_window_ms),
+            settings.bucket_retention().ms,
+            self.log.log_end_offset(),
+            self.clock.monotonic_ms(),
+        )
+    }
+
+    fn follow_lowering(&self, settings: &TopicSettings, high_watermark: Offset) {
+        if let Some(lowering) = settings.lowering() {
+            let mut exceptions = self.grace_exceptions.lock();
+            exceptions.follow(lowering, high_watermark, self.clock.now_ms());
+        }
     }
 
     /// Applies the topic's new settings. Without any, it chooses again among the current ones, which
@@ -441,10 +443,7 @@ impl Partition {
             // This fails only if the log is closed.
             let _ = self.log.start().advance_to(offset);
         }
-        if let Some(since_ms) = settings.purged_window_ms() {
-            // H-16: a purge may come before the leader has hidden the records.
-            *self.purged_window_ms.lock() = Some(since_ms.min(self.clock.now_ms()));
-        }
+        self.follow_lowering(&settings, self.log.high_watermark());
         if settings.topic.cleanup_policy.compact && !self.settings().topic.cleanup_policy.compact {
             let is_empty = self.log.start().stored_offset() >= self.log.log_end_offset();
             let is_known = self.term_epoch().is_some();

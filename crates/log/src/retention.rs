@@ -14,6 +14,8 @@ pub(crate) struct SegmentFacts {
     pub(crate) largest_timestamp: i64,
     /// When its last batch arrived.
     pub(crate) modified_ms: i64,
+    /// When its first batch arrived.
+    pub(crate) first_append_ms: i64,
     pub(crate) is_active: bool,
 }
 
@@ -25,8 +27,8 @@ pub(crate) struct LogFacts {
     pub(crate) high_watermark: Offset,
     /// Last offset in the remote tier, inclusive (S-20).
     pub(crate) highest_offset_in_remote_storage: Option<Offset>,
-    /// See [`ArrivalGrace::settled_end`].
-    pub(crate) settled_end: Offset,
+    /// The exceptions from the grace. Its window comes from the log's settings.
+    pub(crate) grace: ArrivalGrace,
 }
 
 /// The actions of one retention pass.
@@ -34,7 +36,8 @@ pub(crate) struct LogFacts {
 pub(crate) struct RetentionPlan {
     /// Number of oldest segments to delete. May include the active segment.
     pub(crate) delete: usize,
-    /// The active segment is due for deletion, but must be rolled and uploaded first (L-5).
+    /// The active segment is due for deletion, but must be rolled and uploaded first (L-5). Or it
+    /// must be rolled so that its grace can end (H-16).
     pub(crate) roll_active: bool,
 }
 
@@ -56,9 +59,9 @@ pub(crate) fn plan(
     let deletes = config.delete || is_copy;
     let is_older = |at_ms: i64, limit_ms| limit_ms >= 0 && now_ms.saturating_sub(at_ms) > limit_ms;
     let grace = ArrivalGrace {
-        settled_end: log.settled_end,
         // The bucket keeps the records of a copy for their grace.
-        ..ArrivalGrace::of(if is_copy { 0 } else { config.arrival_window_ms })
+        window_ms: if is_copy { 0 } else { config.arrival_window_ms },
+        ..log.grace
     };
     let mut plan = RetentionPlan::default();
     for segment in segments {
@@ -87,6 +90,12 @@ pub(crate) fn plan(
                 below_start || too_much || has_expired || uploaded || is_worth_upload;
             break;
         }
+        // Each further write would renew the arrival of all its records.
+        plan.roll_active = segment.is_active
+            && !due
+            && deletes
+            && is_older(segment.largest_timestamp, retention_ms)
+            && is_older(segment.first_append_ms, grace.length_ms(retention_ms));
         let free = below_start || uploaded;
         if !due || !free || segment.next_offset > log.high_watermark {
             break;
@@ -99,6 +108,8 @@ pub(crate) fn plan(
 
 #[cfg(test)]
 mod tests {
+    use strandline_types::Exempt;
+
     use super::*;
 
     fn facts(sizes: &[u64]) -> Vec<SegmentFacts> {
@@ -108,6 +119,7 @@ mod tests {
             size: *size,
             largest_timestamp: (i as i64 + 1) * 100,
             modified_ms: 500,
+            first_append_ms: 490,
             is_active: i + 1 == count,
         };
         sizes.iter().enumerate().map(segment).collect()
@@ -118,7 +130,7 @@ mod tests {
             log_start: 0,
             high_watermark: 1000,
             highest_offset_in_remote_storage: None,
-            settled_end: 0,
+            grace: ArrivalGrace::NONE,
         }
     }
 
@@ -174,10 +186,40 @@ mod tests {
         };
         assert_eq!(deleted(&[5, 5, 5], trimmed, &config, 500), 2);
         let settled = LogFacts {
-            settled_end: 10,
+            grace: ArrivalGrace {
+                settled_end: 10,
+                ..ArrivalGrace::NONE
+            },
             ..log()
         };
         assert_eq!(deleted(&[5, 5, 5], settled, &config, 400), 1);
+        let exempt = Some(Exempt {
+            until_ms: 500,
+            end_offset: 0,
+        });
+        let purged = LogFacts {
+            grace: ArrivalGrace {
+                exempt,
+                ..ArrivalGrace::NONE
+            },
+            ..log()
+        };
+        assert_eq!(deleted(&[5, 5, 5], purged, &config, 500), 3);
+    }
+
+    // H-16
+    #[test]
+    fn an_active_segment_of_old_records_rolls_once_its_first_ones_have_had_their_grace() {
+        let rolls = |retention_ms, now_ms| {
+            let config = LogConfig {
+                retention_ms,
+                arrival_window_ms: 20,
+                ..none()
+            };
+            plan(facts(&[5]).into_iter(), &log(), &config, now_ms).roll_active
+        };
+        assert!(!rolls(50, 510) && rolls(50, 511));
+        assert!(!rolls(1000, 511));
     }
 
     // H-16

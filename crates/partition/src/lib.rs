@@ -8,20 +8,20 @@
 //! simulated ones.
 
 mod damage;
+mod grace;
 mod members;
 mod periodic;
 pub mod repair;
 mod role;
-mod settling;
 mod storage;
 pub mod tiering;
 mod waiters;
 pub mod work;
 
 pub use damage::Damage;
+pub use grace::{GraceExceptions, Lowering};
 pub use members::{Assignment, Members};
 pub use periodic::{Now, Periodic};
 pub use role::{Ended, Following, Replica, Role, StopReason, Term};
-pub use settling::Settling;
 pub use storage::{ChainHandle, ReplicaLog};
 pub use waiters::{Goal, Waiters};

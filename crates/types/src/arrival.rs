@@ -10,8 +10,23 @@ pub struct ArrivalGrace {
     /// The records below this offset have had their grace. It applies to arrival times in the
     /// future, which a wrong clock has written.
     pub settled_end: Offset,
-    /// Records that arrived by this time get no grace, because an undo window protects them.
-    pub exempt_until_ms: Option<i64>,
+    /// The records that get no grace, because an undo window protects them or has been purged.
+    pub exempt: Option<Exempt>,
+}
+
+/// The records that a log had when its retention was lowered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Exempt {
+    /// The time of that change.
+    pub until_ms: i64,
+    /// The log's end at that time, or 0 if it is unknown. It covers the records that were uploaded later.
+    pub end_offset: Offset,
+}
+
+impl Exempt {
+    fn covers(self, segment: SegmentTimes) -> bool {
+        segment.arrival_ms <= self.until_ms || segment.next_offset <= self.end_offset
+    }
 }
 
 /// The times of a segment.
@@ -43,7 +58,7 @@ impl ArrivalGrace {
         Self {
             window_ms,
             settled_end: 0,
-            exempt_until_ms: None,
+            exempt: None,
         }
     }
 
@@ -58,7 +73,7 @@ impl ArrivalGrace {
     /// Returns the time from which `retention_ms` counts for a segment: its timestamp, or a later
     /// time if its grace ends later than its retention.
     pub fn retention_start_ms(self, segment: SegmentTimes, retention_ms: i64, now_ms: i64) -> i64 {
-        let is_exempt = Some(segment.arrival_ms) <= self.exempt_until_ms
+        let is_exempt = self.exempt.is_some_and(|exempt| exempt.covers(segment))
             || segment.arrival_ms > now_ms && segment.next_offset <= self.settled_end;
         if self.window_ms <= 0 || retention_ms < 0 || is_exempt {
             return segment.timestamp;
@@ -116,11 +131,15 @@ mod tests {
 
     #[test]
     fn an_undo_window_replaces_the_grace_only_of_earlier_arrivals() {
-        let since = |since_ms| ArrivalGrace {
-            exempt_until_ms: Some(since_ms),
+        let since = |until_ms, end_offset| ArrivalGrace {
+            exempt: Some(Exempt {
+                until_ms,
+                end_offset,
+            }),
             ..GRACE
         };
-        assert_eq!(expiry_ms(since(5000), 0, 700, 5000), 700);
-        assert_eq!(expiry_ms(since(4999), 0, 700, 5000), 5100);
+        assert_eq!(expiry_ms(since(5000, 0), 0, 700, 5000), 700);
+        assert_eq!(expiry_ms(since(4999, 9), 0, 700, 5000), 5100);
+        assert_eq!(expiry_ms(since(4999, 10), 0, 700, 5000), 700);
     }
 }

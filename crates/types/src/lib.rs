@@ -27,7 +27,7 @@ pub use acl::{
     ResourceType,
 };
 pub use allowance::{Allowance, Rate};
-pub use arrival::{ArrivalGrace, SegmentArrival, SegmentTimes};
+pub use arrival::{ArrivalGrace, Exempt, SegmentArrival, SegmentTimes};
 pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
 pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};

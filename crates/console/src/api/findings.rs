@@ -342,7 +342,7 @@ fn of_late_topics(late: &Affected) -> Option<Finding> {
         1 => "1 topic receives records that are already past its retention.".to_owned(),
         count => format!("{count} topics receive records that are already past their retention."),
     };
-    let action = "Raise retention.ms now to keep these records. They expire within the undo window, or at once in an upgraded cluster. If their timestamps are wrong, correct the producer.";
+    let action = "Raise retention.ms now to keep these records. They can expire after the undo window, or at once in an upgraded cluster. If their timestamps are wrong, correct the producer.";
     Some(Finding {
         topics: late.topics.clone(),
         ..finding(Warning, summary, action)

@@ -13,7 +13,7 @@ use strandline_metadata::{HideRecordsRecord, Image, Metadata, Undo};
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_telemetry::data_log::{self, Event};
 use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
-use strandline_types::{ArrivalGrace, Offset, Retention};
+use strandline_types::{Offset, Retention};
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -148,10 +148,11 @@ impl Search {
             .filter(|last| last.0 == retention)
             .map_or(0, |last| last.1);
         // H-16: the window lasts as long as the grace of the records that were there at its start.
-        let arrival_grace = ArrivalGrace {
-            exempt_until_ms: Some(partition.settings().hold.as_ref()?.record.window.since_ms),
-            ..partition.arrival_grace()
-        };
+        let mut arrival_grace = partition.arrival_grace();
+        if let Some(lowering) = partition.settings().lowering() {
+            let exceptions = partition.grace_exceptions.lock();
+            arrival_grace.exempt = exceptions.protected_since(lowering.since_ms);
+        }
         let request = ExpireRequest {
             log_start_offset: range.start.max(last),
             retention_ms: retention.ms,

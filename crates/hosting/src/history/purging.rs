@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_metadata::{Image, Metadata, Undo, UndoKey, UndoWindow};
-use strandline_partition::Now;
+use strandline_partition::{Lowering, Now};
 use strandline_telemetry::Throttle;
 use strandline_telemetry::data_log::{self, Event};
 use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, TieringError};
@@ -16,6 +16,7 @@ use strandline_types::TopicId;
 
 use crate::history::undeleted::Undeleted;
 use crate::host::Host;
+use crate::replica_manager::ReplicaManager;
 use crate::tiering::snapshot;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -238,6 +239,29 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
             && let Err(error) = metadata.undo(Undo::Purged(done)).await
         {
             tracing::debug!(%error, "cannot record a purge");
+        }
+    }
+}
+
+/// Ends the grace of a local compacted topic's records, if the copy from before its lowered retention is being purged (H-16).
+pub fn follow_purged_copies(replicas: &ReplicaManager, image: &Image) {
+    let purged = image.undo().topics().filter(|kept| kept.window.is_purging);
+    for (kept, source) in purged.filter_map(|kept| Some((kept, kept.source?))) {
+        let lowering = Lowering {
+            since_ms: kept.window.since_ms,
+            is_purging: true,
+        };
+        for index in (0..).take(kept.leader_epochs.len()) {
+            let led = replicas.by_id(source, index).ok();
+            if let Some(partition) =
+                led.or_else(|| replicas.follower(kept.name.as_str(), source, index))
+            {
+                let now_ms = partition.clock.now_ms();
+                partition
+                    .grace_exceptions
+                    .lock()
+                    .follow(lowering, 0, now_ms);
+            }
         }
     }
 }

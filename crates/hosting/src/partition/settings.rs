@@ -10,6 +10,7 @@ use strandline_config::{
 };
 use strandline_log::LogConfig;
 use strandline_metadata::{RetentionHold, TopicImage};
+use strandline_partition::Lowering;
 use strandline_types::{Offset, Retention, SHARE_GROUP_STATE_TOPIC, TopicPartition};
 
 use crate::disks::log_settings::log_config;
@@ -115,15 +116,17 @@ impl TopicSettings {
         hold.map_or(own, |hold| own.longest(hold.record.previous))
     }
 
-    /// Returns when the undo window began, while it makes a lower `retention.ms` final.
-    pub(crate) fn purged_window_ms(&self) -> Option<i64> {
+    /// Returns the undo window, if it is that of a lower `retention.ms`.
+    pub(crate) fn lowering(&self) -> Option<Lowering> {
         let hold = &self.hold.as_ref()?.record;
         let by_time = Retention {
             ms: self.topic.retention().ms,
             ..hold.previous
         };
-        (hold.window.is_purging && by_time.is_shorter_than(hold.previous))
-            .then_some(hold.window.since_ms)
+        by_time.is_shorter_than(hold.previous).then_some(Lowering {
+            since_ms: hold.window.since_ms,
+            is_purging: hold.window.is_purging,
+        })
     }
 
     /// Returns the offset below which a lowered retention has removed records, and whether that is final.

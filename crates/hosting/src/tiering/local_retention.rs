@@ -47,8 +47,10 @@ fn retain(
     } else {
         second.likely_ms(now)
     };
-    let settled_end = partition.arrival_grace().settled_end;
-    partition.log.retention().set_settled_end(settled_end);
+    partition
+        .log
+        .retention()
+        .set_grace(partition.arrival_grace());
     let start = partition.log.log_start_offset();
     let outcome = pass(now_ms)?;
     note_deleted(partition, outcome);

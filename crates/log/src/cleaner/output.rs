@@ -60,8 +60,9 @@ impl CleanedSegment {
         })
     }
 
-    pub(crate) fn facts(&self) -> GroupFacts {
+    pub(crate) fn facts(&self, has_late_segment: bool) -> GroupFacts {
         GroupFacts {
+            has_late_segment,
             base_offset: self.segment.base_offset,
             size: self.segment.size,
             offset_entries: self.segment.offset_index.len(),

@@ -136,6 +136,8 @@ pub(crate) struct GroupFacts {
     /// Number of offset index entries.
     pub(crate) offset_entries: u32,
     pub(crate) time_entries: u32,
+    /// One of its segments [expires by its arrival](expires_by_arrival).
+    pub(crate) has_late_segment: bool,
 }
 
 /// A sealed segment that the cleaner reads.
@@ -162,13 +164,19 @@ pub(crate) fn can_merge(group: &GroupFacts, next: &SealedView, config: &LogConfi
     let has_room = group.size + next.size <= config.segment_bytes
         && fits(group.offset_entries, next.offset_entries, 8)
         && fits(group.time_entries, next.time_entries, 12);
-    // H-16: the group's records would get the later arrival of `next`.
-    let max_age_ms =
-        ArrivalGrace::of(config.arrival_window_ms).max_joined_age_ms(config.retention_ms);
-    let renews_arrival =
-        config.delete && next.modified_ms.saturating_sub(next.largest_timestamp) > max_age_ms;
+    // H-16: the group's records would get the later arrival or timestamp of `next`.
+    let renews_arrival = group.has_late_segment || expires_by_arrival(next, config);
     (has_room && !renews_arrival || group.size == 0)
         && next.next_offset - 1 - group.base_offset <= i64::from(i32::MAX)
+}
+
+/// Returns true if the segment's records were so old at their arrival that only their grace keeps them (H-16).
+pub(crate) fn expires_by_arrival(segment: &SealedView, config: &LogConfig) -> bool {
+    let grace = ArrivalGrace::of(config.arrival_window_ms);
+    let age_ms = segment
+        .modified_ms
+        .saturating_sub(segment.largest_timestamp);
+    config.delete && age_ms > grace.max_joined_age_ms(config.retention_ms)
 }
 
 #[cfg(test)]
@@ -304,6 +312,7 @@ mod tests {
             size: 60,
             offset_entries: 19,
             time_entries: 9,
+            has_late_segment: false,
         };
         let next = SealedView {
             id: SegmentId {
@@ -336,6 +345,11 @@ mod tests {
             )
         };
         assert!(joins(600) && !joins(601));
+        let late = GroupFacts {
+            has_late_segment: true,
+            ..group
+        };
+        assert!(!can_merge(&late, &next, &deleting));
         assert!(!can_merge(
             &group,
             &SealedView { size: 41, ..next },

@@ -12,7 +12,7 @@ use strandline_types::{Offset, ProducerId, TopicPartition};
 
 use super::offset_map::OffsetMap;
 use super::output::CleanedSegment;
-use super::plan::{CleanPlan, SealedView, can_merge};
+use super::plan::{CleanPlan, GroupFacts, SealedView, can_merge, expires_by_arrival};
 use super::retention::{BatchFacts, decide_batch, keeps_record, placeholder};
 use super::source::SegmentSource;
 use super::throttle::Throttle;
@@ -75,6 +75,7 @@ struct Group {
     old: Vec<SegmentId>,
     old_bytes: u64,
     modified_ms: i64,
+    has_late_segment: bool,
     /// At least one batch was rewritten or removed.
     is_changed: bool,
 }
@@ -222,9 +223,7 @@ impl<'r> Round<'r> {
     ) -> Result<(), RoundError> {
         let mut group: Option<Group> = None;
         for segment in segments.iter().take_while(|s| s.id.base_offset < end) {
-            if let Some(full) =
-                group.take_if(|g| !can_merge(&g.output.facts(), segment, &self.config))
-            {
+            if let Some(full) = group.take_if(|g| !can_merge(&g.facts(), segment, &self.config)) {
                 self.close(full, &pass)?;
             }
             let mut open = match group.take() {
@@ -238,6 +237,7 @@ impl<'r> Round<'r> {
             }
             open.old.push(segment.id);
             open.old_bytes += segment.size;
+            open.has_late_segment |= expires_by_arrival(segment, &self.config);
             open.modified_ms = open.modified_ms.max(segment.modified_ms);
             group = Some(open);
         }
@@ -256,6 +256,7 @@ impl<'r> Round<'r> {
             old: Vec::new(),
             old_bytes: 0,
             modified_ms: segment.modified_ms,
+            has_late_segment: false,
             is_changed: false,
         })
     }
@@ -456,7 +457,11 @@ impl<'r> Round<'r> {
 
 impl Group {
     fn base(&self) -> Offset {
-        self.output.facts().base_offset
+        self.facts().base_offset
+    }
+
+    fn facts(&self) -> GroupFacts {
+        self.output.facts(self.has_late_segment)
     }
 }
 

@@ -1,10 +1,9 @@
 //! Deletes the segments that local retention has expired (L-5, L-30…L-33, S-20).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
-use strandline_types::Offset;
+use strandline_types::{ArrivalGrace, Offset};
 
 use crate::error::LogError;
 use crate::janitor::Task;
@@ -24,7 +23,7 @@ pub struct RetentionOutcome {
     pub deleted_segments: usize,
     /// Their size in bytes.
     pub deleted_bytes: u64,
-    /// The active segment was sealed so that it can be uploaded (L-5).
+    /// The active segment was sealed so that it can be uploaded (L-5), or can expire (H-16).
     pub rolled: bool,
     /// Log start offset afterwards.
     pub log_start_offset: Offset,
@@ -50,7 +49,7 @@ pub struct LogRetention {
     tombstones: Arc<Tombstones>,
     /// Segments whose files could not be renamed. The next pass retries them.
     failed_deletions: Mutex<Vec<Segment>>,
-    settled_end: AtomicI64,
+    grace: Mutex<ArrivalGrace>,
 }
 
 impl LogRetention {
@@ -64,13 +63,13 @@ impl LogRetention {
             start,
             tombstones,
             failed_deletions: Mutex::default(),
-            settled_end: AtomicI64::new(0),
+            grace: Mutex::default(),
         }
     }
 
-    /// Lets the records below `end` expire even if their segment's last write seems to be in the future (H-16).
-    pub fn set_settled_end(&self, end: Offset) {
-        self.settled_end.store(end, Ordering::Relaxed);
+    /// Takes the exceptions from the grace after an arrival (H-16). The log's settings have its window.
+    pub fn set_grace(&self, grace: ArrivalGrace) {
+        *self.grace.lock() = grace;
     }
 
     /// Runs one pass of local retention. A tiered log only deletes segments up to
@@ -201,6 +200,7 @@ impl LogRetention {
                 size: s.size,
                 largest_timestamp: s.largest_timestamp(),
                 modified_ms: s.modified_ms,
+                first_append_ms: s.first_append_ms,
                 is_active: s.base_offset == active,
             });
         let facts: Vec<_> = facts.collect();
@@ -212,7 +212,7 @@ impl LogRetention {
             },
             high_watermark: offsets.high_watermark.min(offsets.written_end),
             highest_offset_in_remote_storage,
-            settled_end: self.settled_end.load(Ordering::Relaxed),
+            grace: *self.grace.lock(),
         };
         let mut config = state.config.clone();
         // K-4: the chain may have records whose tombstones this log lacks. Only the whole log can replace it.
