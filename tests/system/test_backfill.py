@@ -69,6 +69,16 @@ def test_a_purge_ignores_the_grace_of_records_on_the_disk(operate, settings):
     eventually(lambda: site.offset("orders", wire.EARLIEST) == 20, "the expiry")
 
 
+def test_a_lowered_retention_without_an_undo_window_keeps_the_grace(operate):
+    site = operate(1).start()
+    site.create("orders", LOCAL | {"retention.ms": 3 * MONTH_MS})
+    written = site.write("orders", numbered("old"), MONTH_MS)
+    site.alter("orders", {"retention.ms": DAY_MS})
+    eventually(lambda: "orders" not in site.command("undelete").stdout, "the end of the window")
+    site.await_expiry_rounds()
+    assert site.read("orders") == written
+
+
 def test_a_size_limit_does_not_end_the_grace(operate):
     site = operate(1).start()
     written = site.history("orders", age_ms=MONTH_MS)

@@ -39,10 +39,7 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
                 _ => Ok(false),
             };
             let is_done = match is_empty {
-                Ok(true) => metadata
-                    .undo(Undo::Purge(vec![UndoKey::Retention(id)]))
-                    .await
-                    .is_ok(),
+                Ok(true) => end(metadata, UndoKey::Retention(id)).await,
                 Ok(false) => true,
                 Err(_) => break,
             };
@@ -54,6 +51,12 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
             return;
         }
     }
+}
+
+/// Returns `true` if the window has ended. It has no records whose deletion must be awaited.
+async fn end(metadata: &Metadata, key: UndoKey) -> bool {
+    metadata.undo(Undo::Purge(vec![key])).await.is_ok()
+        && metadata.undo(Undo::Purged(vec![key])).await.is_ok()
 }
 
 fn is_tiered(host: &Host, image: &Image, topic: &TopicImage) -> bool {

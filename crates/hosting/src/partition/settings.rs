@@ -118,7 +118,14 @@ impl TopicSettings {
 
     /// Returns the undo window, if it is that of a lower `retention.ms`.
     pub(crate) fn lowering(&self) -> Option<Lowering> {
-        let hold = &self.hold.as_ref()?.record;
+        let RetentionHold {
+            record: hold,
+            hidden,
+        } = &**self.hold.as_ref()?;
+        if hold.window.is_purging && hidden.is_empty() && !self.topic.remote_storage_enable {
+            // The broker itself ends a window that protects nothing, so the grace must stay (H-16).
+            return None;
+        }
         let by_time = Retention {
             ms: self.topic.retention().ms,
             ..hold.previous
