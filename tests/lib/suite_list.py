@@ -166,7 +166,8 @@ NOT_TESTS = (
     # Modules of the suites. tests/system/test_life.py runs the life test.
     "clients/clients.py",
     "clients/kcat/kcat_client.py",
-    *(f"clients/python/{name}.py" for name in ("adapter", "aiokafka_client", "aiokafka_replay", "confluent_client", "kafka_python_client")),
+    *(f"clients/python/{name}.py" for name in ("adapter", "aiokafka_client", "confluent_client", "kafka_python_client")),
+    "clients/python/aiokafka_replay.py",
     "stories/histories/",
     "stories/installing/",
     "stories/life/",
