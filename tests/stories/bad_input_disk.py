@@ -199,6 +199,11 @@ def freed(suite):
             kept |= wait_for_space(broker, "kept", 9998)
             verify(broker, "kept", kept, {refused})
         with suite.check("full data directory: lowering the retention frees it", needed=True):
+            if not broker.followers:
+                # Retention removes only uploaded records, and a fast producer can fill the disk before the first upload.
+                for n in range(5000, 5100):
+                    kept |= wait_for_space(broker, "kept", n)
+                wait_until(lambda: wire.list_offset(broker.bootstrap, "kept", 0, wire.LATEST_TIERED) >= kept[5080], "the uploads", 30)
             kept |= fill_up("kept", 2000)
             entry = ConfigEntry("retention.bytes", str(2 << 20), incremental_operation=AlterConfigOpType.SET)
             for future in admin.incremental_alter_configs([ConfigResource(ResourceType.TOPIC, "kept", incremental_configs=[entry])]).values():
