@@ -324,7 +324,8 @@ IDLE_S = 1.5
 def idle(suite):
     """W-10: a connection is not idle while the client is reading a response, however slowly."""
     with brokers.inspected(settings={"connections.max.idle.ms": str(int(IDLE_S * 1000))}) as broker, suite.story():
-        load.create(broker, "long", retention_ms=-1)
+        # The first response from the bucket would end at 4 MiB.
+        load.create(broker, "long", retention_ms=-1, remote_storage_enable="false")
         load.send(broker, "long", ledger.rows(0, 40000), batch_size=500_000)
         fetch = wire.fetch_body("long", max_bytes=50 * MIB)
         with suite.check("idle connections: a slow reader receives the whole response"), slow(broker) as connection:
