@@ -99,7 +99,7 @@ impl Costs {
         );
         let [name, date, source] = match costs.prices.origin() {
             Some(origin) => [origin.name, origin.date, origin.source],
-            None => ["custom", "", "strandline.store.prices.file"],
+            None => ["custom", "unknown", "strandline.store.prices.file"],
         };
         let info = Family::<[(&'static str, &'static str); 3], Gauge>::default();
         info.get_or_create(&[("name", name), ("date", date), ("source", source)])
