@@ -347,7 +347,8 @@ def late_marker(suite):
         with suite.check("a full disk and a transaction: nothing stays open when space is available"):
             disk.resize(200)
             wait_until(lambda: stable(lost) >= sent + 2, "the last stable offset of the partition on the full disk", 30)
-            equal(stable(lost), wire.list_offset(bootstrap, "split", lost, wire.LATEST), "the last stable offset, at the end")
+            # After a change of the leader, the coordinator may still write the marker a second time.
+            wait_until(lambda: stable(lost) == wire.list_offset(bootstrap, "split", lost, wire.LATEST), "the last stable offset to reach the end")
             wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 0, "all markers")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
