@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 import wire
+from checks import wait_until
 from faulty_store import FaultyStore
 from operated import WARM, numbered
 from seaweed import SeaweedFS
@@ -243,4 +244,29 @@ def test_a_node_that_has_missed_the_move_to_a_new_endpoint_stops(operate, s3):
         forgotten.settings.update(other.settings())
         site.start(3).await_whole()
         assert site.read("orders") == history
+        site.kill()
+
+
+@pytest.mark.expected_lines("stale copy", "still write to", "lacks the cluster's newest cut", "recovery catalogue")
+def test_nodes_that_start_together_do_not_keep_using_two_endpoints(operate, s3):
+    site = operate(3, s3.settings()).start()
+    site.history("orders")
+    site.cut()
+    site.kill()
+    with SeaweedFS() as other:
+        for key in s3.keys():
+            other.call("PUT", f"/strandline/tests/{key}", s3.call("GET", f"/strandline/tests/{key}"))
+        moved = [site.nodes[1], site.nodes[2]]
+        forgotten = site.nodes[3]
+        for node in moved:
+            node.settings.update(other.settings())
+        site.spawn()
+
+        # The side that does not write the cuts stops, and either side can write them.
+        def one_side_has_stopped():
+            return not forgotten.running or not any(node.running for node in moved)
+
+        wait_until(one_side_has_stopped, "the nodes of one endpoint to stop", 180)
+        for node in site.nodes.values():
+            assert node.running or re.search("still write to|is a stale copy", node.log_tail())
         site.kill()
