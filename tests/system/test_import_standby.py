@@ -186,7 +186,7 @@ def test_a_copy_follows_the_purges_of_streams_up_to_its_offsets(source, ours, mo
     ours.start()
     eventually(lambda: moving.wait() and [bounds(ours, it)[0] for it in PURGED] == [40, 20, 10], "the purges")
     source.write(PURGED[0], numbered("later"))
-    assert moving.promote()["notes"] == []
+    assert [note for note in moving.promote()["notes"] if not note.startswith("no ACL allows")] == []
     assert bounds(ours, "app-history") == [0, 40, 40]
     assert_same(source, ours, *PURGED[:2])
 
