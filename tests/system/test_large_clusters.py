@@ -25,10 +25,11 @@ LOAD_IN_PROGRESS = 14
 
 
 class Way:
-    """The address that a node advertises. It counts the connections, and delays the requests."""
+    """The address that a node advertises. It counts the connections, and delays the requests that have `delayed_text`."""
 
     def __init__(self, node):
         self.port, self.connections, self.delay_s = node.port, 0, 0
+        self.delayed_text = b""
         self.listener = socket.create_server(("127.0.0.1", 0))
         node.settings["advertised.listeners"] = f"PLAINTEXT://127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
@@ -47,7 +48,8 @@ class Way:
     def pump(self, source, target, is_delayed):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 20):
-                time.sleep(self.delay_s * is_delayed)
+                if is_delayed and self.delayed_text in data:
+                    time.sleep(self.delay_s)
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)
@@ -187,7 +189,7 @@ def test_a_slow_broker_fails_no_cut(operate, relay):
 
 
 @pytest.mark.long
-@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS, "recovery", "cut", "older state", "this broker is unhealthy")
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS, "recovery", "cut", "older state")
 def test_a_silent_broker_holds_back_only_transactions(operate, relay):
     site = operate(3)
     way = relay(site.nodes[3])
@@ -201,6 +203,8 @@ def test_a_silent_broker_holds_back_only_transactions(operate, relay):
         producer.produce(topic, b"first")
     assert producer.flush(LIMIT_S) == 0
     site.cut()
+    # Only the steps of cuts wait. If the broker responded to nothing, it would soon count as unreachable, like a dead one.
+    way.delayed_text = b'"attempt"'
     way.delay_s = 6
     producer.produce("near", b"second")
     assert producer.flush(LIMIT_S) == 0
