@@ -42,6 +42,9 @@ EXPLAINED = {
                   "between two calls of the test. With Kafka, the client hangs too if it unsubscribes and subscribes in its revocation callback"),
         Explained(r"0055-classic/producer_latency", "passed", EITHER, "on two cores, Kafka needs more than the allowed 50 ms to commit a transaction"),
         Explained(r"0081-classic/do_test_(Incremental)?AlterConfigs", "failed", "passed", "the tests change a Kerberos setting, which Strandline rejects"),
+        Explained(r"0091-consumer/max_poll_interval_timeout", EITHER, EITHER,
+                  "the test closes two consumers, and allows the second no new assignment in between. Its sleeps are multiples of the "
+                  "heartbeat interval, so a heartbeat can fall into those milliseconds"),
     ],
     "sarama": [
         Explained(r"TestConsumerFetchFollowerFailover|TestConsumerHighWaterMarkOffset", "passed", EITHER,
