@@ -9,7 +9,7 @@ import pytest
 import wire
 from checks import wait_until
 from faulty_store import FaultyStore
-from operated import WARM, numbered
+from operated import DAY_MS, WARM, numbered
 from seaweed import SeaweedFS
 
 URL = "strandline.store.url"
@@ -270,3 +270,12 @@ def test_nodes_that_start_together_do_not_keep_using_two_endpoints(operate, s3):
         for node in site.nodes.values():
             assert node.running or re.search("still write to|is a stale copy", node.log_tail())
         site.kill()
+
+
+def test_a_first_start_before_the_first_cut_accepts_no_loss(operate):
+    roles = {1: "broker,controller", 2: "broker", 3: "broker"}
+    site = operate(3, {"strandline.recovery.interval.ms": DAY_MS}, roles=roles).start(1, 2)
+    site.create("orders", replicas=[1, 2])
+    site.start(3)
+    assert not site.objects("cuts/*")
+    assert not site.objects("accept-loss")

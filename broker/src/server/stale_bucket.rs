@@ -132,6 +132,7 @@ pub(super) async fn note_missing_cuts(
     // An operator accepts the loss of a whole bucket by writing its id. A copy, even an unfinished one, has partitions.
     if catalogue.numbers().await?.is_empty()
         && (is_same_url && expects_cuts || !has_run)
+        && (cut > 0 || !has_recorded_runs(node, &catalogue).await?)
         && catalogue.discover().await?.partitions.is_empty()
     {
         consent.assume(cut).await?;
@@ -144,4 +145,15 @@ pub(super) async fn note_missing_cuts(
         );
     }
     Ok(())
+}
+
+/// Before the first cut, only these records tell the bucket of a young cluster from a lost one.
+async fn has_recorded_runs(
+    node: &SplitBrainCheck<'_>,
+    catalogue: &Catalogue,
+) -> Result<bool, ServerError> {
+    let image = node.metadata.image();
+    let brokers = image.cluster().brokers();
+    let keys = brokers.map(|broker| node.tier.last_run_key_of(broker.id));
+    Ok(!catalogue.runs(keys.collect()).await?.is_empty())
 }
