@@ -145,9 +145,9 @@ pub(super) async fn watch_first_cuts(broker: &Broker) -> ServerError {
             continue;
         };
         checked = newest;
-        match catalogue.newest_from(cut.number).await {
-            Ok(Some(_)) => return std::future::pending().await,
-            Ok(None) => missed += 1,
+        match catalogue.has_reached(cut.number, cut.taken_ms).await {
+            Ok(true) => return std::future::pending().await,
+            Ok(false) => missed += 1,
             // An outage proves nothing.
             Err(_) => {}
         }

@@ -89,7 +89,20 @@ impl Catalogue {
     pub async fn has_reached(&self, number: u64, taken_ms: i64) -> Result<bool, RecoveryError> {
         match self.read(number).await {
             Ok(cut) => Ok(cut.taken_ms == taken_ms),
-            Err(error) if error.is_loss() => Ok(self.newest_from(number).await?.is_some()),
+            Err(error) if error.is_loss() => self.has_passed(number, taken_ms).await,
+            Err(error) => Err(error),
+        }
+    }
+
+    /// A higher number alone proves nothing, because each copy of a bucket numbers its own cuts.
+    async fn has_passed(&self, number: u64, taken_ms: i64) -> Result<bool, RecoveryError> {
+        let Some(newest) = self.newest_from(number).await? else {
+            return Ok(false);
+        };
+        match self.read(newest).await {
+            Ok(cut) => Ok(cut.taken_ms >= taken_ms),
+            // A damaged cut shows no difference.
+            Err(error) if error.is_loss() => Ok(true),
             Err(error) => Err(error),
         }
     }

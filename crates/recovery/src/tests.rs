@@ -210,6 +210,24 @@ async fn a_stale_writer_cannot_commit_even_under_a_swept_number() {
 }
 
 #[tokio::test]
+async fn higher_numbers_do_not_stand_for_a_later_cut_of_another_copy() {
+    let catalogue = catalogue();
+    let first = advance(&catalogue, &Cut::default()).await;
+    let mut cut = first.clone();
+    for _ in 0..4 {
+        cut = advance(&catalogue, &cut).await;
+    }
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    assert_eq!(catalogue.numbers().await.unwrap(), [4, 5]);
+    assert!(catalogue.has_reached(1, first.taken_ms).await.unwrap());
+    assert!(catalogue.has_reached(5, cut.taken_ms).await.unwrap());
+    for number in [1, 5, 6] {
+        let has_reached = catalogue.has_reached(number, cut.taken_ms + 1).await;
+        assert!(!has_reached.unwrap(), "cut {number}");
+    }
+}
+
+#[tokio::test]
 async fn lost_objects_are_reported() {
     let catalogue = catalogue();
     let mut cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
