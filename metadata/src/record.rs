@@ -47,7 +47,7 @@ pub const SETTINGS_VERSION: &str = "strandline.settings.version";
 pub const SHARE_VERSION: &str = "share.version";
 
 /// The highest level of [`METADATA_VERSION`] that this release can read.
-pub const LATEST_METADATA_VERSION: i16 = 4;
+pub const LATEST_METADATA_VERSION: i16 = 5;
 
 /// The level of [`METADATA_VERSION`] from which the cluster agrees on its retention, and can undo.
 pub const HISTORY_LEVEL: i16 = 2;

@@ -182,7 +182,7 @@ fn api_versions() {
                     ("share.version", 2, 2),
                     ("strandline.console.version", 1, 1),
                     ("strandline.defaults.version", 3, 3),
-                    ("strandline.metadata.version", 4, 4),
+                    ("strandline.metadata.version", 5, 5),
                     ("strandline.settings.version", 1, 1),
                     ("transaction.version", 2, 2)
                 ]
