@@ -46,7 +46,7 @@ def check(suite, site, api, kubelet):
         release.refuses_upgrade("volumes can only grow", persistence={"size": "1000Gi", "storageClass": "disks"})
     with suite.check("the voters and the protocol of the nodes cannot change"):
         release.refuses_upgrade("voters cannot change", voters=1)
-        release.refuses_upgrade("tls.enabled cannot change", tls={}, sasl={})
+        release.refuses_upgrade("tls.enabled cannot change", tls={}, sasl={}, acls={}, external={})
     with suite.check("Helm and kubectl cannot remove a broker that holds replicas"):
         release.refuses_upgrade(f"{RELEASE}-scale-down", replicas=3)
         require("replica" in site.containers[-1].log_tail(), site.containers[-1].log_tail())

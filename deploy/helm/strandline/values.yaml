@@ -50,6 +50,11 @@ sasl:
   # Clients must log in with one of these mechanisms. This needs TLS.
   mechanisms: []
 
+acls:
+  # With logins, you must choose. If true, a client may do only what an ACL allows. The nodes, and `super.users` in `config`, may do everything.
+  # If false, each client that logs in is an administrator.
+  enabled: null
+
 # Gives each broker a Service for clients outside Kubernetes. In `host` and `annotations`, {id} stands for the node.id.
 external:
   enabled: false
@@ -64,6 +69,8 @@ external:
   annotations: {}
   # The address ranges that may use a load balancer.
   sourceRanges: []
+  # Without logins, this must be true. Everybody who reaches the Services can then read and delete all topics.
+  allowAnonymous: false
 
 serviceAccount:
   create: true

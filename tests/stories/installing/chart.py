@@ -21,12 +21,17 @@ from .site import DEPLOY, EXPECTED, run, tool
 
 CHART = DEPLOY / "helm/strandline"
 LEAST = {"image": {"repository": "strandline"}, "store": {"url": "s3://my-bucket/prefix"}}
+TLS = {"enabled": True, "existingSecret": "tls"}
+LOGINS = {"tls": TLS, "sasl": {"mechanisms": ["SCRAM-SHA-512"]}}
+BALANCERS = {"enabled": True, "host": "kafka-{id}.example.org"}
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 GOOD = [
     {},
     {**VALUES, "replicas": 3, "previous": {"replicas": 5, "size": "1Ti"}},
     {"replicas": 1, "voters": 1, "zones": {"rackFromNode": False}, "oneBrokerPerNode": False, "scaleDownPolicy": False, "resources": None,
      "serviceAccount": {"create": False, "name": "mine"}, "clusterSecret": {"existingSecret": "mine"}, "restart": {"byHand": True}, "ipv6": True},
-    {"external": {"enabled": True, "host": "kafka-{id}.example.org", "annotations": {"dns": "kafka-{id}"}, "sourceRanges": ["10.0.0.0/8"]},
+    {"external": {"enabled": True, "host": "kafka-{id}.example.org", "annotations": {"dns": "kafka-{id}"}, "sourceRanges": ["10.0.0.0/8"],
+                  "allowAnonymous": True},
      "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}, "podLabels": {"azure.workload.identity/use": "true"},
      "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
      "persistence": {"storageClass": "fast"}, "extraEnv": [{"name": "A", "value": "b"}], "image": {"repository": "a", "pullSecrets": ["b"]}},
@@ -49,6 +54,16 @@ BAD = [
     ({"external": {"enabled": True, "host": "kafka.example.org"}}, "must contain {id}"),
     ({"external": {"enabled": True, "type": "NodePort"}}, "the certificate must contain it"),
     ({"tls": {"enabled": True, "existingSecret": "tls", "clientAuth": "required"}}, "needs tls.clientTrustSecret"),
+    ({"external": BALANCERS}, "without a login"),
+    ({"external": {**BALANCERS, "sourceRanges": ["0.0.0.0/0"]}, "tls": TLS}, "without a login"),
+    ({"external": BALANCERS, "tls": {**TLS, "clientAuth": "requested", "clientTrustSecret": "clients"}}, "without a login"),
+    ({"external": {"enabled": True, "type": "NodePort", "host": "{nodeIP}"}}, "without a login"),
+    (LOGINS, "set acls.enabled"),
+    ({"tls": {**TLS, "clientAuth": "required", "clientTrustSecret": "clients"}}, "set acls.enabled"),
+    ({**LOGINS, "config": {"authorizer.class.name": ""}}, "set acls.enabled"),
+    ({**LOGINS, "acls": {"enabled": "false"}}, "/acls/enabled"),
+    ({**LOGINS, "acls": {"enabled": False}, "config": {"authorizer.class.name": AUTHORIZER}}, "set either"),
+    ({"acls": {"enabled": True}}, "acls.enabled needs tls.enabled"),
     ({"replay": {"replicas": 1}}, "replay brokers need logins"),
     ({"replay": {"replicas": 1, "allowAnonymous": True, "config": {"listeners": "a"}}}, "must not contain listeners"),
     ({"apply": {"file": {"topics": {}}}}, "/apply/file"),
@@ -87,6 +102,8 @@ def check(suite, site):
 
         equal(pod({"replicas": 5, "persistence": {"size": "1Ti"}}), pod({}), "the pod template")
         require(pod({"config": {"num.partitions": 3}}) != pod({}), "the pod template is unchanged")
+    with suite.check("the values turn ACLs on or off, and the chart generates only the cluster's secret"):
+        check_acls()
     with suite.check("a pod's stop fits into GKE's 600 s"):
         require(pod({})["spec"]["terminationGracePeriodSeconds"] <= 600, "the grace period is longer")
     with suite.check("a roll waits for DNS caches, and the values select IPv6 and the balancer"):
@@ -114,6 +131,22 @@ def check(suite, site):
     with suite.check("the documented example for EKS creates a storage class, and its volumes use it"):
         check_eks_example()
     check_cluster(suite, site)
+
+
+def check_acls():
+    def access(values, file=f"{RELEASE}-0.properties"):
+        objects = render({**LOGINS, "replay": {"replicas": 1}, **values})
+        equal([list(each["data"]) for (kind, _), each in objects.items() if kind == "Secret"], [["secret"]], "the generated secrets")
+        settings = dict(line.split("=", 1) for line in objects["ConfigMap", RELEASE]["data"][file].splitlines() if line)
+        return settings.get("authorizer.class.name"), settings.get("super.users")
+
+    on = {"acls": {"enabled": True}, "config": {"super.users": "User:alice"}}
+    equal(access({"acls": {"enabled": False}}), (None, None), "ACLs off")
+    equal(access({"acls": {"enabled": True}}), (AUTHORIZER, "User:strandline-node"), "ACLs on")
+    equal(access(on), (AUTHORIZER, "User:strandline-node;User:alice"), "a further super user")
+    equal(access(on, "replay.properties"), (AUTHORIZER, "User:alice"), "a replay broker")
+    own = {"authorizer.class.name": AUTHORIZER, "super.users": "User:CN=strandline"}
+    equal(access({"config": own}), tuple(own.values()), "the nodes' own subject")
 
 
 def check_eks_example():

@@ -26,12 +26,12 @@ VALUES = {
     "store": {"url": "s3://strandline/chart", "existingSecret": "store"},
     "tls": {"enabled": True, "existingSecret": "tls", "clientAuth": "required", "clientTrustSecret": "clients"},
     "sasl": {"mechanisms": ["PLAIN"]},
+    "acls": {"enabled": True},
     "external": {"enabled": True, "type": "NodePort", "host": "{nodeIP}"},
     "extraSecrets": ["users"],
     "config": {
         "strandline.store.s3.endpoint": "http://s3:8333", "strandline.store.s3.path.style.access": True,
         "log.retention.bytes": 10 * 2**30, "offsets.topic.num.partitions": 4,
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:CN=node",
         "allow.everyone.if.no.acl.found": True,
         "sasl.jaas.config": 'PlainLoginModule required user_alice="${dir:/secrets/users:alice}";',
     },

@@ -56,6 +56,7 @@ strandline/checked-scale-down-from: {{ $previous | quote }}
     {{- fail "external.host must contain {id}, because each broker has its own load balancer" }}
   {{- end }}
 {{- end }}
+{{- include "strandline.guardAccess" . }}
 
 {{- $installed := include "strandline.installed" . | fromJson }}
 {{- $claim := include "strandline.firstClaim" . | fromJson }}
@@ -77,6 +78,26 @@ strandline/checked-scale-down-from: {{ $previous | quote }}
   {{- if and .spec.replicas (ne (dig "metadata" "annotations" "strandline/tls" "" .) (toString $values.tls.enabled)) }}
     {{- fail "tls.enabled cannot change in a rolling restart: scale the StatefulSet to 0 first" }}
   {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Fails unless the values say who may use the cluster. */}}
+{{- define "strandline.guardAccess" -}}
+{{- $values := .Values }}
+{{- $hasLogins := include "strandline.hasLogins" . }}
+{{- $acls := ($values.acls).enabled }}
+{{- $hasOwnAuthorizer := get $values.config "authorizer.class.name" }}
+{{- if and $values.external.enabled (not $hasLogins) (not $values.external.allowAnonymous) }}
+  {{- fail "external.enabled would open the cluster to clients without a login: set sasl.mechanisms or tls.clientAuth=required, or external.allowAnonymous" }}
+{{- end }}
+{{- if and $hasLogins (not (kindIs "bool" $acls)) (not $hasOwnAuthorizer) }}
+  {{- fail "with logins, set acls.enabled: if true, a client may do only what an ACL allows; if false, each login is an administrator" }}
+{{- end }}
+{{- if and (kindIs "bool" $acls) $hasOwnAuthorizer }}
+  {{- fail "set either acls.enabled or authorizer.class.name in config" }}
+{{- end }}
+{{- if and $acls (not $values.tls.enabled) }}
+  {{- fail "acls.enabled needs tls.enabled, because only their certificate tells the nodes from the clients" }}
 {{- end }}
 {{- end -}}
 

@@ -47,12 +47,21 @@ strandline.instance.disks.enable=true
 {{- if $values.zones.rackFromNode }}
 broker.rack=${file:/zone/zone.properties:zone}
 {{- end }}
+{{- if ($values.acls).enabled }}
+{{- /* The chart cannot read the certificate's subject, so the listeners of the nodes give it a name. */}}
+listener.name.internal.ssl.principal.mapping.rules=RULE:^.*$/strandline-node/
+listener.name.controller.ssl.principal.mapping.rules=RULE:^.*$/strandline-node/
+{{- end }}
 {{ include "strandline.sharedSettings" (list $root (ternary (list "client" "external") (list "client") $values.external.enabled)) }}
 {{- end -}}
 
 {{/* All settings of one broker. It has the same argument. */}}
 {{- define "strandline.settings" -}}
-{{ include "strandline.withConfig" (list (include "strandline.ownSettings" .) (first .).Values.config) }}
+{{- $values := (first .).Values }}{{ $config := deepCopy $values.config }}
+{{- if ($values.acls).enabled }}
+  {{- $_ := set $config "super.users" (list "User:strandline-node" (get $config "super.users") | compact | join ";") }}
+{{- end }}
+{{- include "strandline.withConfig" (list (include "strandline.ownSettings" .) $config) }}
 {{- end -}}
 
 {{/* The `config` of the replay brokers as JSON. Each is a cluster of its own, so it has no cluster id and no roles. */}}
@@ -68,6 +77,11 @@ broker.rack=${file:/zone/zone.properties:zone}
   (printf "listener.security.protocol.map=CLIENT:%s" (include "strandline.clientProtocol" .))
   (include "strandline.sharedSettings" (list . (list "client"))) }}
 {{- include "strandline.withConfig" (list (join "\n" $own) (include "strandline.replayConfig" . | fromJson)) }}
+{{- end -}}
+
+{{/* It is empty unless each client needs a login or a certificate. */}}
+{{- define "strandline.hasLogins" -}}
+{{ if or .Values.sasl.mechanisms (and .Values.tls.enabled (eq .Values.tls.clientAuth "required")) }}true{{ end }}
 {{- end -}}
 
 {{- define "strandline.clientProtocol" -}}
@@ -95,6 +109,9 @@ ssl.client.auth=required
 {{- end }}
 {{- with $values.sasl.mechanisms }}
 sasl.enabled.mechanisms={{ join "," . }}
+{{- end }}
+{{- if ($values.acls).enabled }}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 {{- end }}
 {{- end -}}
 

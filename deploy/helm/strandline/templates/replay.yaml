@@ -6,7 +6,7 @@
 {{- if $replay.rules }}{{ $args = append $args "--acls=/config/replay.rules" }}{{ end }}
 {{- if $replay.allowAnonymous }}
   {{- $args = append $args "--allow-anonymous" }}
-{{- else if not (or .Values.sasl.mechanisms (and .Values.tls.enabled (eq .Values.tls.clientAuth "required"))) }}
+{{- else if not (include "strandline.hasLogins" .) }}
   {{- fail "replay brokers need logins: set sasl.mechanisms or tls.clientAuth, or replay.allowAnonymous" }}
 {{- end }}
 # Gives each replay broker its DNS name. Each is a cluster of its own, so clients must not use the Service's name.
