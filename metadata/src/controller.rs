@@ -28,7 +28,7 @@ pub(crate) mod topics;
 pub(crate) mod undo;
 
 use crate::error::RequestError;
-use crate::image::{ConfigMap, ConfigsImage, Image};
+use crate::image::{ConfigMap, ConfigsImage};
 use crate::record::{ConfigResource, Record, UndoWindow};
 
 /// Maximum number of records that one user request may produce (D-11).
@@ -68,11 +68,6 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
 
     /// Returns the replica rules for topics that do not override them.
     fn replica_rules(&self) -> ReplicaRules;
-
-    /// Returns `true` if a new topic with two replicas gets `min.insync.replicas=1`, unless it has a value (D-17).
-    fn lowers_minimum_of_two_replicas(&self, _image: &Image) -> bool {
-        false
-    }
 
     /// Returns the time in ms since the Unix epoch, or 0.
     fn now_ms(&self) -> i64 {

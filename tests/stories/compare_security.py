@@ -27,7 +27,7 @@ KNOWN = {
     r"^allowed CreateTopics .*: \.Topics\.Configs\[strandline\.[\w.]+\]\.\w+: .*Kafka None$": "Strandline's own settings",
     r"^allowed CreateTopics .*: \.Topics\.Configs\[(remote\.storage\.enable|local\.retention\.ms)\]\.Value:": "topics are tiered by default",
     r"^allowed CreateTopics .*: \.Topics\.Configs\[min\.insync\.replicas\]\.ConfigSource: Strandline \[5\], Kafka \[3\]$":
-        "Kafka stores a cluster-wide min.insync.replicas; our default follows the number of brokers",
+        "Kafka stores a cluster-wide min.insync.replicas; ours is a built-in default",
     r"^allowed AlterConfigs .*Cluster: \.Responses\.Error(Code: Strandline \[0\], Kafka \[40\]|Message: Strandline \[None\], Kafka \['text'\])$":
         "the request would remove that stored value in Kafka; we have none to remove (D-42)",
     r"^allowed Metadata 12 .*: \.Topics\.ErrorCode: Strandline \[5\], Kafka \[3\]$": "the request creates the topic (A-25)",

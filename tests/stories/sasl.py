@@ -254,7 +254,7 @@ def single_broker(suite, folder):
         with check("kafka-configs adds a credential, and kafka-features accepts the metadata version", needed=True):
             server = ("--bootstrap-server", broker.bootstrap)
             tool("ConfigCommand", *server, "--alter", "--add-config", f"SCRAM-SHA-512=[password={PASSWORD}]", "--entity-type", "users", "--entity-name", "alice")
-            tool("FeatureCommand", *server, "upgrade", "--feature", "strandline.metadata.version=4")
+            tool("FeatureCommand", *server, "upgrade", "--feature", "strandline.metadata.version=5")
         clients(check, broker, address, folder)
         bad_input(check, broker, address["SASL_PLAINTEXT"])
         wrong_passwords(check, address["SASL_PLAINTEXT"], folder)

@@ -252,7 +252,7 @@ def test_a_busy_cluster_of_a_recent_release_upgrades_and_rolls_back(busy, operat
         undo.remove()
         BucketCommands.directory(busy.cluster.bucket).expect()
     assert busy.cluster.logged("may lack records") == []
-    assert higher_levels(site)["strandline.metadata.version"] == 4
+    assert higher_levels(site)["strandline.metadata.version"] == 5
     raise_levels(busy)
     undo.restore_newest()
     undo.restore_newest()

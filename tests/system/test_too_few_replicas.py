@@ -9,6 +9,7 @@ from console_api import Api
 from operated import EXPECTED_AFTER_LOST_LOGS, eventually, numbered, succeeded
 
 MINIMUM = "min.insync.replicas"
+NOT_ENOUGH_REPLICAS = 19
 ONE_VOTER = {1: "broker,controller", 2: "broker", 3: "broker"}
 
 
@@ -22,54 +23,22 @@ def listed(site, field):
     return json.loads(succeeded(site.command("cluster", "--json")))[field]
 
 
-def test_a_new_topic_with_two_replicas_takes_writes_during_a_stop(operate, tmp_path):
-    site = operate(3, {"default.replication.factor": 2, "offsets.topic.replication.factor": 2}).start()
-    site.create("assigned", replicas=[1, 3])
-    site.create("strict", {MINIMUM: 2}, replicas=[1, 3])
-    site.create("three")
-    site.commit("group", "three", 0)
-    file = tmp_path / "topics.yaml"
-    file.write_text("topics: {applied: {}}")
-    for _ in range(2):
-        succeeded(site.command("apply", file))
-    replaced = {"ResourceType": wire.TOPIC, "ResourceName": "assigned", "Configs": [{"Name": "retention.ms", "Value": "-1"}]}
-    assert site.call("AlterConfigs", 1, {"Resources": [replaced]})["Responses"][0]["ErrorCode"] == 0
-    expected = {"assigned": "1", "applied": "1", "strict": "2", "three": None, "__consumer_offsets": None}
-    assert {topic: own_minimum(site, topic) for topic in expected} == expected
+def test_a_topic_with_two_replicas_needs_both_and_the_checks_say_so(operate):
+    site = operate(2, roles={1: "broker,controller", 2: "broker"}).start()
+    site.create("pair", replicas=[1, 2])
+    site.create("chosen", {MINIMUM: 1}, replicas=[1, 2])
+    assert [own_minimum(site, topic) for topic in ("pair", "chosen")] == [None, "1"]
+    assert [listed(site, field) for field in ("blocked_by_a_stop", "acknowledging_one_copy")] == [["pair"], ["chosen"]]
+    findings = Api(site.nodes[1].http)("health")["findings"]
+    assert [(it["severity"], it["topics"]) for it in findings] == [("warning", ["chosen"]), ("ok", ["pair"])]
 
-    assert succeeded(site.command("cluster", "--check")).count("every replica: __consumer_offsets, strict") == 1
-    health = Api(site.nodes[1].http)("health")
-    assert (health["status"], [it["topics"] for it in health["findings"]]) == ("ok", [["strict", "__consumer_offsets"]])
-    eventually(lambda: site.nodes[3].get("/may-stop")[0] == 200, "the permission to stop")
-    first, note = site.nodes[3].get("/may-stop")[1].splitlines()
-    assert first == "yes"
-    assert "strict" in note
-    assert "assigned" not in note
-    site.stop(3)
-    site.write("assigned", numbered("alone"))
-
-    site.start(3).await_whole()
-    done = site.command("partitions", "move", "assigned", "--replication-factor", 3)
-    assert "keeps min.insync.replicas=1" in done.stderr, succeeded(done)
-
-
-def test_a_minimum_of_any_broker_or_an_older_cluster_leaves_a_new_topic_alone(operate):
-    site = operate(3, roles=ONE_VOTER).start()
-
-    def created(topic):
-        code, message = wire.create_topic(site.nodes[1].bootstrap, topic, 1, {}, assignment=[1, 2])
-        assert not code, message
-        return own_minimum(site, topic)
-
-    site.alter(None, {MINIMUM: 2})
-    assert created("dynamic") is None
-    site.alter(None, {MINIMUM: None})
-    assert created("default") == "1"
-    site.set_level("defaults", 0)
-    assert created("older") is None
-    site.set_level("defaults", 3)
-    site.edit_files({MINIMUM: 2}, 3)
-    assert created("in-a-file") is None
+    eventually(lambda: site.nodes[2].get("/may-stop")[0] == 200, "the permission to stop")
+    assert site.nodes[2].get("/may-stop")[1].endswith("1 topic (pair)\n")
+    site.stop(2)
+    site.write("chosen", numbered("alone"))
+    eventually(lambda: len(site.partitions()["pair"].isr) == 1, "the smaller ISR")
+    with wire.Connection(site.nodes[1].bootstrap) as connection:
+        assert wire.produce(connection, "pair", 0, wire.batch(wire.record(0, None, b"x")))[0] == NOT_ENOUGH_REPLICAS
 
 
 @pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)

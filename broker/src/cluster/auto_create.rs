@@ -161,11 +161,8 @@ fn internal(name: &str, config: &BrokerConfig, max_replicas: i16) -> NewTopic {
         ("segment.bytes", segment_bytes.to_string()),
     ];
     if let Some(min_isr) = min_isr {
-        // Writes must be durable, but the minimum ISR cannot exceed the number of replicas.
-        configs.push((
-            "min.insync.replicas",
-            min_isr.min(replication_factor.into()).to_string(),
-        ));
+        // The value outlasts a growth of the cluster. Until then, the replication factor caps it (P-10).
+        configs.push(("min.insync.replicas", min_isr.to_string()));
         configs.push(("unclean.leader.election.enable", "false".to_owned()));
     }
     NewTopic {

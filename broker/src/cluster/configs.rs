@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strandline_config::{
-    BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicFor, LiveConfig,
-    Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
-    validate_client_metrics, validate_group,
+    BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigSource, ConfigType,
+    DynamicFor, LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of,
+    validate_broker_dynamic, validate_client_metrics, validate_group,
 };
 use strandline_env::Clock;
 use strandline_group_coordinator::TopicPattern;
+use strandline_metadata::redundancy::MIN_IN_SYNC;
 use strandline_metadata::{
     ConfigMap, ConfigResource, ConfigResourceType, ConfigValidator, ConfigsImage, Image,
     ReplicaRules, RequestError, UndoWindow,
 };
 use strandline_node::dynamic_configs;
-use strandline_node::features::DEFAULTS_VERSION;
 use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
@@ -107,19 +107,18 @@ fn without_own_min_in_sync(
     mut wanted: ConfigMap,
     broker: &BrokerConfig,
 ) -> Result<ConfigMap, RequestError> {
-    const NAME: &str = "min.insync.replicas";
-    if wanted.get(NAME) == broker.dynamic().broker.get(NAME) {
+    if wanted.get(MIN_IN_SYNC) == broker.dynamic().broker.get(MIN_IN_SYNC) {
         return Ok(wanted);
     }
-    let current = strandline_config::describe_broker(broker, Some(&[NAME.to_owned()]));
-    match wanted.remove(NAME) {
+    let current = strandline_config::describe_broker(broker, Some(&[MIN_IN_SYNC.to_owned()]));
+    match wanted.remove(MIN_IN_SYNC) {
         Some(value)
             if !current
                 .iter()
                 .any(|setting| setting.value.as_deref() == Some(value.trim())) =>
         {
             Err(RequestError::InvalidConfig(format!(
-                "{NAME} cannot be set for one broker: set it cluster-wide or on a topic"
+                "{MIN_IN_SYNC} cannot be set for one broker: set it cluster-wide or on a topic"
             )))
         }
         _ => Ok(wanted),
@@ -194,23 +193,6 @@ impl ConfigValidator for Validator {
         }
     }
 
-    fn lowers_minimum_of_two_replicas(&self, image: &Image) -> bool {
-        // This node's dynamic settings may lag behind the image.
-        let configs = image.configs();
-        let brokers = image.cluster().brokers();
-        let is_dynamic = brokers
-            .filter_map(|broker| configs.broker(broker.id))
-            .chain(configs.default_broker())
-            .any(|settings| settings.contains_key("min.insync.replicas"));
-        let mut registered = image
-            .cluster()
-            .brokers()
-            .flat_map(|broker| &broker.defaults);
-        let is_in_a_file = self.config.get().has_given_min_in_sync()
-            || registered.any(|(name, _)| name == BrokerConfig::GIVEN_MIN_IN_SYNC);
-        image.features().level(DEFAULTS_VERSION) >= 3 && !is_dynamic && !is_in_a_file
-    }
-
     fn now_ms(&self) -> i64 {
         self.clock.as_ref().map_or(0, Clock::now_ms)
     }
@@ -266,21 +248,33 @@ pub(crate) fn min_in_sync(config: &Arc<LiveConfig>, image: &Image) -> impl Fn(&s
         .min_in_sync;
     move |topic| {
         let overrides = image.configs().topic(topic);
-        let value = overrides.and_then(|overrides| overrides.get("min.insync.replicas"));
+        let value = overrides.and_then(|overrides| overrides.get(MIN_IN_SYNC));
         value
             .and_then(|value| value.trim().parse().ok())
             .unwrap_or(default)
     }
 }
 
-/// Describes a topic's settings. If `keys` is `None`, returns all of them.
+/// Describes the settings of a topic with this many `replicas`. If `keys` is `None`, returns all of them.
 pub(crate) fn describe_topic(
     broker: &Broker,
     name: &str,
+    replicas: usize,
     overrides: &BTreeMap<String, String>,
     keys: Option<&[String]>,
 ) -> Vec<ConfigEntry> {
-    strandline_config::describe_topic(overrides, &broker.config.get(), kind(name), keys)
+    let config = broker.config.get();
+    let mut entries = strandline_config::describe_topic(overrides, &config, kind(name), keys);
+    // D-17: Kafka's tools compare this value with the ISR, and would report a healthy partition as faulty.
+    let is_default_minimum = |entry: &&mut ConfigEntry| {
+        entry.name == MIN_IN_SYNC && entry.source == ConfigSource::Default
+    };
+    if replicas == 1
+        && let Some(entry) = entries.iter_mut().find(is_default_minimum)
+    {
+        entry.value = Some(replicas.to_string());
+    }
+    entries
 }
 
 /// Describes the settings of a group or of a client metrics subscription.

@@ -23,7 +23,7 @@ pub struct DynamicConfigs {
     pub cluster: BTreeMap<String, String>,
     /// Settings of this broker (config source 2).
     pub broker: BTreeMap<String, String>,
-    /// Whether at least three brokers are registered. This changes the replication defaults.
+    /// Whether at least three brokers are registered. This changes the default replication factor.
     pub has_three_brokers: bool,
     /// The longest default retention of all brokers, if they have registered theirs (H-2).
     pub longest_retention: Option<Retention>,

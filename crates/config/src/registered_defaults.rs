@@ -11,9 +11,6 @@ const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 const DEFAULT_OFFSETS_RETENTION: &str = "offsets.retention.minutes.is.default";
 
 impl BrokerConfig {
-    /// A broker registers this name if its file has `min.insync.replicas` (D-17). Release 0.5.0 ignores it.
-    pub const GIVEN_MIN_IN_SYNC: &str = "min.insync.replicas.is.given";
-
     /// Returns the static values that the broker registers in the metadata.
     pub fn own_defaults(&self) -> Vec<(String, String)> {
         let own = |setting: &Setting| {
@@ -30,15 +27,7 @@ impl BrokerConfig {
         let marker = self
             .has_default_offsets_retention()
             .then(|| (DEFAULT_OFFSETS_RETENTION.to_owned(), true.to_string()));
-        let minimum = self
-            .has_given_min_in_sync()
-            .then(|| (Self::GIVEN_MIN_IN_SYNC.to_owned(), true.to_string()));
-        registered.map(own).chain(marker).chain(minimum).collect()
-    }
-
-    /// Returns `true` if this node's file, environment or flags have `min.insync.replicas`.
-    pub fn has_given_min_in_sync(&self) -> bool {
-        self.layers.given.contains_key("min.insync.replicas")
+        registered.map(own).chain(marker).collect()
     }
 
     /// Returns the longest `strandline.undo.window.ms` of all brokers.

@@ -28,7 +28,7 @@ use crate::storage_class;
 use crate::suggestion::suggest;
 use crate::table_options::{HistoryOrder, TableFormat, TableKey, TableValue};
 use crate::throttled;
-use crate::value::ConfigType::{Boolean, Int};
+use crate::value::ConfigType::Boolean;
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy, ReplicationPath};
 
 const MAX: &str = "9223372036854775807";
@@ -104,7 +104,7 @@ settings! {
     "Minimum time before a record can be compacted, in ms."
     min_compaction_lag_ms: i64 = long("min.compaction.lag.ms", "0").at_least(0).inherits(&[same("log.cleaner.min.compaction.lag.ms")]).removes_data(&[when(Falls, Compaction, "lets compaction remove records sooner")]);
     "Minimum number of in-sync replicas required for writes with acks=all. In a new cluster, a topic that is created with two replicas gets 1 as its own value, unless it or a broker has one. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."
-    min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 if the cluster has at least three brokers or voters; otherwise 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]).keeps_data();
+    min_insync_replicas: i32 = int("min.insync.replicas", "2").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]).keeps_data();
     "Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]).keeps_data();
     "Ends the delay of `remote.copy.lag.ms` when the partition has this many bytes of newer records. -1 means the local retention, which also caps the value."

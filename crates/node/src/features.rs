@@ -15,8 +15,7 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 const GROUP_VERSION: &str = "group.version";
 
 /// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering, and level 2 the scrub.
-/// With level 3, offsets last as long as their records, a backfill does not expire at once, and a new topic with
-/// two replicas needs only one in sync.
+/// With level 3, offsets last as long as their records, and a backfill does not expire at once.
 pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
 
 /// Level 1 lets a local cluster without logins serve the console by default. It is separate from the

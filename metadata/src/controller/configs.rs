@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, TopicName};
 
 use crate::controller::cluster::{draft, elect_missing_leaders};
-use crate::controller::partitions::{MIN_IN_SYNC, UNCLEAN};
+use crate::controller::partitions::UNCLEAN;
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image};
@@ -119,33 +119,9 @@ pub fn altered(
         ConfigAlteration::Incremental(changes) => {
             incremental(resource, current, changes, validator)?
         }
-        ConfigAlteration::Replace(entries) => {
-            let mut target = replacement(entries)?;
-            if has_minimum_of_two_replicas(image, resource, current, validator) {
-                target
-                    .entry(MIN_IN_SYNC.to_owned())
-                    .or_insert("1".to_owned());
-            }
-            target
-        }
+        ConfigAlteration::Replace(entries) => replacement(entries)?,
     };
     validator.validate(resource, &target, image.configs())
-}
-
-/// Returns `true` if the topic has the value that its creation gives to two replicas (D-17). A tool that
-/// replaces all settings, such as an older MirrorMaker, does not know of it.
-fn has_minimum_of_two_replicas(
-    image: &Image,
-    resource: &ConfigResource,
-    current: &ConfigMap,
-    validator: &dyn ConfigValidator,
-) -> bool {
-    let topic = image.topics().by_name(&resource.name);
-    let first = topic.and_then(|topic| topic.partition(0));
-    resource.kind == ConfigResourceType::Topic
-        && first.is_some_and(|partition| partition.replicas.len() == 2)
-        && current.get(MIN_IN_SYNC).is_some_and(|value| value == "1")
-        && validator.lowers_minimum_of_two_replicas(image)
 }
 
 fn alter(

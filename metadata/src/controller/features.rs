@@ -1,4 +1,4 @@
-//! Controller logic for finalizing feature levels. Rules: D-60, D-61.
+//! Controller logic for finalizing feature levels. Rules: D-17, D-60, D-61.
 
 use std::collections::HashSet;
 
@@ -10,6 +10,7 @@ use crate::image::Image;
 use crate::record::{
     FeatureLevelRecord, METADATA_VERSION, Record, SETTINGS_VERSION, SHARE_VERSION,
 };
+use crate::redundancy::{TWO_COPIES_LEVEL, remove_lowered_minimums};
 
 /// One feature of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +82,9 @@ pub(crate) fn update(
                 level: *level,
             };
             records.push(Record::FeatureLevel(record));
+        }
+        if name == METADATA_VERSION && *level >= TWO_COPIES_LEVEL {
+            records.extend(remove_lowered_minimums(image));
         }
     }
     if validate_only {

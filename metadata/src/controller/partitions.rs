@@ -17,8 +17,8 @@ use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};
 use crate::record::{METADATA_VERSION, PartitionChangeRecord, REWIND_LEVEL, Record};
+use crate::redundancy::MIN_IN_SYNC;
 
-pub(crate) const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// Returns the record that moves a partition to the state `next`. If a reassignment can complete in

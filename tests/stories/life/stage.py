@@ -94,7 +94,7 @@ class Stage:
     def add_topic(self, prefix: str, partitions: int, replicas: int) -> Topic:
         """Creates a topic with the default settings, and starts its producer."""
         topics = self.ledger.topics
-        topic = Topic(f"{prefix}-{len(topics)}", partitions, DAY * self.mix.retention_days, min_in_sync=1 if replicas == 2 else 2)
+        topic = Topic(f"{prefix}-{len(topics)}", partitions, DAY * self.mix.retention_days)
         topic.pauses = topics[EVENTS].pauses & {DEFAULT_TIERING}
         with self.metadata:
             self.operator.create(topic.name, partitions, replicas, {})

@@ -175,7 +175,14 @@ fn result(
         return out.with_topic_config_error_code(ErrorCode::TopicAuthorizationFailed.code());
     }
     // D-14: all effective settings, sorted by name.
-    let entries = configs::describe_topic(&context.broker, &created.name, &created.configs, None);
+    let replicas = usize::try_from(created.replication_factor).unwrap_or(0);
+    let entries = configs::describe_topic(
+        &context.broker,
+        &created.name,
+        replicas,
+        &created.configs,
+        None,
+    );
     let configs = entries.into_iter().map(|entry| {
         CreatableTopicConfigs::default()
             .with_name(text(entry.name))

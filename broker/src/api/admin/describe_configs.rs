@@ -83,16 +83,19 @@ fn entries(
         Some(ConfigResourceType::Topic) => {
             TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;
             let image = broker.image();
-            if image.topics().by_name(name).is_none() {
+            let Some(topic) = image.topics().by_name(name) else {
                 let text = format!("topic '{name}' does not exist");
                 return Err((ErrorCode::UnknownTopicOrPartition, text));
-            }
+            };
+            let replicas = topic.replication_factor();
             let overrides = image
                 .configs()
                 .topic(name)
                 .map(|o| (**o).clone())
                 .unwrap_or_default();
-            Ok(configs::describe_topic(broker, name, &overrides, keys))
+            Ok(configs::describe_topic(
+                broker, name, replicas, &overrides, keys,
+            ))
         }
         Some(ConfigResourceType::Broker) if name.is_empty() => {
             // D-31: the dynamic settings that all brokers share.

@@ -105,10 +105,16 @@ pub(super) fn list_fragile_topics(context: &RequestContext) -> FragileTopics {
         let may_see = context.may_quietly(Describe, Resource::topic(name));
         may_see.then(|| name.to_string())
     };
-    let blocked = redundancy::blocked_by_a_stop(&image, None, min_in_sync);
+    let blocked = redundancy::blocked_by_a_stop(&image, None, &min_in_sync);
     FragileTopics {
         blocked_by_a_stop: blocked.filter_map(visible).collect(),
         lacking_replicas: redundancy::lacking_replicas(&image)
+            .filter_map(visible)
+            .collect(),
+        acknowledging_one_copy: redundancy::acknowledging_one_copy(&image, &min_in_sync)
+            .filter_map(visible)
+            .collect(),
+        with_lowered_minimum: redundancy::with_lowered_minimum(&image)
             .filter_map(visible)
             .collect(),
     }

@@ -48,6 +48,20 @@ pub(super) fn blocked(topics: &FragileTopics) -> Option<String> {
     ))
 }
 
+pub(super) fn one_copy(topics: &FragileTopics) -> Option<String> {
+    Some(format!(
+        "min.insync.replicas=1 acknowledges writes with one copy, which one failed disk can lose: {}",
+        names(&topics.acknowledging_one_copy)?
+    ))
+}
+
+pub(super) fn lowered(topics: &FragileTopics) -> Option<String> {
+    Some(format!(
+        "this level removes min.insync.replicas=1 from these topics, so that a write with acks=all waits for two copies where there are two replicas: {}",
+        names(&topics.with_lowered_minimum)?
+    ))
+}
+
 fn names(topics: &BTreeSet<String>) -> Option<String> {
     let names = Vec::from_iter(topics.iter().map(String::as_str));
     (!names.is_empty()).then(|| names.join(", "))

@@ -44,7 +44,7 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
     }
     let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
     let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
-    let if_large = |large: &str| if is_large { large } else { "1" }.to_owned();
+    let replicas = if is_large { "3" } else { "1" };
     let undo_window_ms = if layers.dynamic.has_new_defaults {
         "86400000"
     } else {
@@ -82,8 +82,7 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
             "strandline.balancer.traffic.enable",
             layers.dynamic.has_second_defaults.to_string(),
         ),
-        ("default.replication.factor", if_large("3")),
-        ("min.insync.replicas", if_large("2")),
+        ("default.replication.factor", replicas.to_owned()),
         ("strandline.undo.window.ms", undo_window_ms.to_owned()),
     ]);
 }

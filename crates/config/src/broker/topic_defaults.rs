@@ -172,12 +172,12 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
         .dynamic()
         .default_of(TOPIC_SETTINGS)
         .doc("Maximum size of a batch as sent by the producer, in bytes."),
-    derived("min.insync.replicas", Int, "2 if the cluster has at least three brokers or voters; otherwise 1")
+    int("min.insync.replicas", "2")
         .unlike_kafka("1")
         .at_least(1)
         .dynamic()
         .default_of(TOPIC_SETTINGS)
-        .doc("Minimum number of in-sync replicas required for writes with acks=all. In a new cluster, a topic that is created with two replicas gets 1 as its own value, unless it or a broker has one. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."),
+        .doc("Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."),
     derived("strandline.tier.cheap.defaults.enable", Boolean, "true, or false in a cluster that release 0.3.3 or an earlier one has created")
         .dynamic()
         .default_of(TOPIC_SETTINGS)

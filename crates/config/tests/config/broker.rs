@@ -296,7 +296,7 @@ fn roles_must_match_voters_and_listeners() {
 }
 
 #[test]
-fn with_three_voters_two_replicas_must_be_in_sync() {
+fn two_replicas_must_be_in_sync_in_clusters_of_every_size() {
     let min_isr = |voters: &str, more: &str| {
         let listeners = "PLAINTEXT://a:9092,CONTROLLER://a:9093";
         let quorum = format!("controller.quorum.voters={voters}\nlisteners={listeners}\n");
@@ -312,7 +312,7 @@ fn with_three_voters_two_replicas_must_be_in_sync() {
     assert_eq!(min_isr(three, ""), (2, ConfigSource::Default));
     let set = min_isr(three, "min.insync.replicas=1\n");
     assert_eq!(set, (1, ConfigSource::StaticBroker));
-    assert_eq!(min_isr("1@a:9093", ""), (1, ConfigSource::Default));
+    assert_eq!(min_isr("1@a:9093", ""), (2, ConfigSource::Default));
 }
 
 #[test]

@@ -27,6 +27,7 @@ pub(super) struct Topics {
     pub(super) late: Affected,
     pub(super) lacking_replicas: Affected,
     pub(super) blocked_by_a_stop: Affected,
+    pub(super) acknowledging_one_copy: Affected,
 }
 
 #[derive(Default)]
@@ -358,6 +359,12 @@ fn of_redundancy(health: &Health, topics: &Topics) -> Vec<Finding> {
             of_lack,
             "Replicas are missing in",
             "Start or add a broker, which then gets them. To keep the lower number, set it with strandline partitions move --replication-factor.",
+        ),
+        (
+            &topics.acknowledging_one_copy,
+            Warning,
+            "One copy is enough to acknowledge a write with acks=all to",
+            "While the other replicas are out of sync, one failed disk loses acknowledged records. Remove min.insync.replicas=1 from these topics, the cluster and the brokers' files. With three replicas, writes still continue during a restart.",
         ),
         (
             &topics.blocked_by_a_stop,

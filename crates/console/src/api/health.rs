@@ -85,7 +85,11 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         lacking_replicas: affected(&call, redundancy::lacking_replicas(&call.image)),
         blocked_by_a_stop: affected(
             &call,
-            redundancy::blocked_by_a_stop(&call.image, None, min_in_sync),
+            redundancy::blocked_by_a_stop(&call.image, None, &min_in_sync),
+        ),
+        acknowledging_one_copy: affected(
+            &call,
+            redundancy::acknowledging_one_copy(&call.image, &min_in_sync),
         ),
     };
     health.findings = findings::of(&health, &partitions, &topics, &reports.each, &broken_links);

@@ -90,6 +90,12 @@ pub struct FragileTopics {
     pub blocked_by_a_stop: BTreeSet<String>,
     /// The topics with a partition that has fewer replicas than intended.
     pub lacking_replicas: BTreeSet<String>,
+    /// The replicated topics that can acknowledge a write with one copy.
+    #[serde(default)]
+    pub acknowledging_one_copy: BTreeSet<String>,
+    /// The topics that lose their own `min.insync.replicas=1` when the metadata's level is raised.
+    #[serde(default)]
+    pub with_lowered_minimum: BTreeSet<String>,
 }
 
 /// The reply to [`DescribeView`]. It names no resource.

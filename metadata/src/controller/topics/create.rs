@@ -1,8 +1,7 @@
-//! Controller logic for CreateTopics. Rules: D-1…D-8, D-11…D-13, D-17.
+//! Controller logic for CreateTopics. Rules: D-1…D-8, D-11…D-13.
 
 use strandline_types::{TopicId, TopicName, size_or_zero};
 
-use crate::controller::partitions::MIN_IN_SYNC;
 use crate::controller::topics::assignment::{
     auto_replicas, check_assignments, check_record_limit, new_partitions,
 };
@@ -69,7 +68,7 @@ fn create_topic(
     }
     let name = new_name(image, &topic.name)?;
     let resource = ConfigResource::topic(&name);
-    let mut configs = new_configs(topic)?;
+    let configs = new_configs(topic)?;
     let replicas = new_replicas(
         image,
         request,
@@ -77,15 +76,6 @@ fn create_topic(
         room.saturating_sub(1 + configs.len()),
     )?;
     let replication_factor = replicas.first().map_or(0, |replicas| replicas.len());
-    // With the default of 2, each restart of a replica would block the producers.
-    if replication_factor == 2
-        && !name.is_internal()
-        && !configs.contains_key(MIN_IN_SYNC)
-        && validator.lowers_minimum_of_two_replicas(image)
-    {
-        configs.insert(MIN_IN_SYNC.to_owned(), "1".to_owned());
-        check_record_limit(1 + configs.len() + replicas.len(), room)?;
-    }
     let configs = validator.validate(&resource, &configs, image.configs())?;
     let topic_id = if topic.id.is_zero() {
         new_id()

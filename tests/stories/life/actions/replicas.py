@@ -1,7 +1,5 @@
 """A client creates a topic with two replicas, as MirrorMaker does."""
 
-import time
-
 from life.actions.turn import MACHINES, Turn, action
 from life.world.site import spawn
 
@@ -10,12 +8,11 @@ PARTITIONS = 3
 
 @action(MACHINES, needs="cluster", weight=2)
 def two_replicas(turn: Turn) -> None:
-    """The topic must take records while a node is stopped. It stays, so later actions meet it too."""
+    """The topic's writes wait while a node is stopped. It stays, so later actions meet it too."""
     stage = turn.stage
-    topic = stage.add_topic("pair", PARTITIONS, 2)
+    stage.add_topic("pair", PARTITIONS, 2)
     turn.did()
     stage.await_whole()
     turn.stop(turn.node)
     turn.hold()
-    stage.await_clients(time.monotonic(), [stage.fleet.steady[topic.name]])
     spawn([turn.node])

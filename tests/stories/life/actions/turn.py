@@ -101,8 +101,7 @@ class Turn:
         numbers = {node.settings["node.id"] for node in nodes}
         replicas = [(place, it.replicas) for place, it in self.operator.partitions().items()]
         replicas += list(self.ledger.kept_on.items())
-        copies = {name: topic.min_in_sync for name, topic in self.ledger.topics.items()}
-        return list({it: None for it, on in replicas if len(numbers & set(on)) >= min(copies.get(it.topic, 2), len(on))})
+        return list({it: None for it, on in replicas if len(numbers & set(on)) >= min(2, len(on))})
 
     @contextlib.contextmanager
     def destroying(self, places: Iterable[Place], **terms: Any) -> Iterator[None]:

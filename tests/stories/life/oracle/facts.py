@@ -117,7 +117,6 @@ class Topic:
     has_schemas: bool = False
     """Whether its values are Avro, with the ids of a registry."""
     has_large_records: bool = False
-    min_in_sync: int = 2
     exists: bool = True
     pauses: set[str] = field(default_factory=set)
     """The settings that keep its new records out of the bucket."""

@@ -6,7 +6,6 @@ use strandline_client::{
     Client, Error, Result, Router, To, acls, check, incomplete, metadata_request, quotas, string,
 };
 use strandline_config::{ConfigSource, may_be_secret};
-use strandline_node::features::DEFAULTS_VERSION;
 use strandline_types::{AclOperation, Operations, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -17,7 +16,6 @@ use strandline_wire::messages::{
 
 use crate::admin::apply::removal::in_topic_unit;
 use crate::admin::apply::state::{Described, Live, LiveTopic, Section, Setting, Wanted};
-use crate::admin::operate::features;
 
 const RESOURCES_PER_REQUEST: usize = 100;
 /// Kafka's type of a setting that is a string.
@@ -99,13 +97,6 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
             live.topics
                 .entry(name)
                 .and_modify(|topic| topic.settings = settings);
-        }
-        if live
-            .topics
-            .values()
-            .any(LiveTopic::has_minimum_of_two_replicas)
-        {
-            live.has_third_defaults = features::finalized(router, DEFAULTS_VERSION).await? >= 3;
         }
     }
     if has(Section::Groups) {
@@ -274,9 +265,6 @@ fn setting(kind: Kind, entry: &DescribeConfigsResourceResult) -> Option<(String,
             entry.value.as_ref()?.to_string()
         },
         is_own: entry.config_source == own && !is_secret,
-        is_set_above: others
-            .clone()
-            .any(|synonym| synonym.source != ConfigSource::Default.wire()),
         inherited: others
             .find_map(|synonym| Some(in_topic_unit(&synonym.name, synonym.value.as_ref()?))),
         is_text: entry.config_type == STRING,

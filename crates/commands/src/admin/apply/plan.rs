@@ -9,7 +9,7 @@ use strandline_types::{Acl, PatternType, TopicId};
 
 use crate::admin::apply::removal;
 use crate::admin::apply::state::{
-    Described, Live, LiveTopic, MIN_IN_SYNC, Section, Settings, Topic, Wanted, managed,
+    Described, Live, LiveTopic, Section, Settings, Topic, Wanted, managed,
 };
 use crate::admin::apply::yaml::Mistake;
 
@@ -85,7 +85,7 @@ impl<'a> Plan<'a> {
         }
         for (name, (topic, line)) in &wanted.topics {
             match live.topics.get(name) {
-                Some(found) => plan.change_topic(name, topic, *line, found, live),
+                Some(found) => plan.change_topic(name, topic, *line, found),
                 None => plan.create_topic(name, topic, *line),
             }
         }
@@ -203,14 +203,7 @@ impl<'a> Plan<'a> {
         );
     }
 
-    fn change_topic(
-        &mut self,
-        name: &'a str,
-        topic: &Topic,
-        line: usize,
-        live: &LiveTopic,
-        cluster: &Live,
-    ) {
+    fn change_topic(&mut self, name: &'a str, topic: &Topic, line: usize, live: &LiveTopic) {
         if let Some((_, line)) = topic
             .replicas
             .filter(|replicas| replicas.0 != live.replicas)
@@ -237,11 +230,7 @@ impl<'a> Plan<'a> {
             let new = change.new.as_deref().or(inherited);
             removal::of_topic(&change.name, change.old.as_deref(), new)
         };
-        let mut values = differences(&topic.settings, &live.settings);
-        // The same file would create the topic with this value.
-        if cluster.has_third_defaults && live.has_minimum_of_two_replicas() {
-            values.retain(|change| change.name != MIN_IN_SYNC || change.new.is_some());
-        }
+        let values = differences(&topic.settings, &live.settings);
         self.change(
             Request::Configure(Resource::Topic(name)),
             line,

@@ -56,8 +56,6 @@ pub(super) struct Topic {
 #[derive(Default)]
 pub(super) struct Live {
     pub(super) cluster_id: String,
-    /// Whether the cluster gives a new topic with two replicas its own minimum. Read only if a topic has that.
-    pub(super) has_third_defaults: bool,
     pub(super) cluster: Described,
     /// The settings of each running broker. Empty if the user may not read them.
     pub(super) brokers: Vec<Described>,
@@ -84,8 +82,6 @@ pub(super) struct Setting {
     pub(super) is_own: bool,
     /// What would apply without the own value, if that is known.
     pub(super) inherited: Option<String>,
-    /// Whether the inherited value is a broker's or the cluster's, and not built in.
-    pub(super) is_set_above: bool,
     /// Whether the value is free text, and not a number, a boolean or a list.
     pub(super) is_text: bool,
 }
@@ -101,17 +97,6 @@ impl Section {
 
     pub(super) fn key(self) -> &'static str {
         ["cluster", "topics", "groups", "acls", "quotas"][self as usize]
-    }
-}
-
-pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
-
-impl LiveTopic {
-    /// Returns `true` if the topic has the minimum that a new cluster gives to two replicas (D-17).
-    pub(super) fn has_minimum_of_two_replicas(&self) -> bool {
-        let is_lowered =
-            |setting: &Setting| setting.is_own && setting.equals("1") && !setting.is_set_above;
-        self.replicas == 2 && self.settings.get(MIN_IN_SYNC).is_some_and(is_lowered)
     }
 }
 

@@ -228,29 +228,3 @@ proptest! {
         prop_assert!(steps(&text, &dumped, &Section::ALL).is_empty(), "{dumped}");
     }
 }
-
-// D-17
-#[test]
-fn a_file_keeps_the_minimum_that_the_cluster_gives_to_two_replicas() {
-    let steps = |file: &str, replicas, has_third_defaults, is_set_above| {
-        let mut live = cluster("topics: {t: {settings: {min.insync.replicas: 1}}}");
-        live.has_third_defaults = has_third_defaults;
-        let topic = live.topics.get_mut("t").unwrap();
-        topic.replicas = replicas;
-        topic
-            .settings
-            .get_mut("min.insync.replicas")
-            .unwrap()
-            .is_set_above = is_set_above;
-        Plan::new(&file::parse(file).unwrap(), &live, &[])
-            .steps
-            .len()
-    };
-    let plain = "topics: {t: {}}";
-    assert_eq!(steps(plain, 2, true, false), 0);
-    assert_eq!(steps(plain, 3, true, false), 1);
-    assert_eq!(steps(plain, 2, false, false), 1);
-    assert_eq!(steps(plain, 2, true, true), 1);
-    let strict = "topics: {t: {settings: {min.insync.replicas: 2}}}";
-    assert_eq!(steps(strict, 2, true, false), 1);
-}

@@ -92,6 +92,7 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             "broken_links": tests_links.then_some(&broken_links),
             "blocked_by_a_stop": fragile.as_ref().map(|topics| &topics.blocked_by_a_stop),
             "lacking_replicas": fragile.as_ref().map(|topics| &topics.lacking_replicas),
+            "acknowledging_one_copy": fragile.as_ref().map(|topics| &topics.acknowledging_one_copy),
             "counts_all_topics": coverage == Coverage::All,
             "hidden_partitions": visibility.hidden().map(|hidden| hidden.partitions),
         }));
@@ -121,7 +122,8 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
                 "topic {topic} receives records that are already past its retention: raise retention.ms to keep them"
             ))
         });
-        let notes = [fragile::lacking, fragile::blocked].map(|note| note(fragile.as_ref()?));
+        let notes = [fragile::lacking, fragile::one_copy, fragile::blocked]
+            .map(|note| note(fragile.as_ref()?));
         let listing = notes
             .iter()
             .flatten()

@@ -4,7 +4,9 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_metadata::redundancy::TWO_COPIES_LEVEL;
 use strandline_metadata::{METADATA_VERSION, SETTINGS_VERSION};
+use strandline_node::call::commands::{FragileTopics, ListFragileTopics};
 use strandline_node::features::{CONSOLE_VERSION, DEFAULTS_VERSION};
 use strandline_node::text::setting;
 use strandline_wire::messages::update_features_request::FeatureUpdateKey;
@@ -12,9 +14,10 @@ use strandline_wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
+use crate::admin::fragile;
 use crate::admin::manage::listing::Listing;
 use crate::admin::options::ConnectOptions;
-use crate::admin::requests::{CHANGE_TIMEOUT_MS, await_spread};
+use crate::admin::requests::{CHANGE_TIMEOUT_MS, ask, await_spread};
 use crate::admin::user_text::note;
 use crate::exit::Output;
 use crate::progress::count;
@@ -105,15 +108,6 @@ pub(crate) fn features(options: &FeaturesOptions) -> Result<Output, AdminError> 
     )
 }
 
-/// Returns the finalized level of a feature.
-pub(crate) async fn finalized(router: &Router, name: &str) -> Result<i16, Error> {
-    let response = router.send(To::Controller, &request()).await?;
-    check("the features", response.error_code, None)?;
-    let mut features = response.finalized_features.iter();
-    let found = features.find(|feature| &*feature.name == name);
-    Ok(found.map_or(0, |feature| feature.max_version_level))
-}
-
 fn request() -> ApiVersionsRequest {
     ApiVersionsRequest::default()
         .with_client_software_name(string("strandline"))
@@ -178,6 +172,7 @@ async fn update(
         .with_timeout_ms(CHANGE_TIMEOUT_MS)
         .with_validate_only(change.dry_run);
     let mut rows = Vec::new();
+    let mut fragile = FragileTopics::default();
     for (name, level) in &change.levels {
         let old = known.iter().find(|feature| feature.feature == *name);
         let old = old
@@ -194,6 +189,12 @@ async fn update(
         }
         if name == METADATA_VERSION && *level > old {
             note(&format!("{name} can never be lowered again"));
+        }
+        if name == METADATA_VERSION && old < TWO_COPIES_LEVEL && *level >= TWO_COPIES_LEVEL {
+            fragile = ask(router, ListFragileTopics).await?;
+            if let Some(line) = fragile::lowered(&fragile) {
+                note(&line);
+            }
         }
         rows.push(json!({"feature": name, "old_level": old, "new_level": level}));
         request.feature_updates.push(
@@ -232,7 +233,9 @@ async fn update(
     })
     .await;
     let done = format!("set {}", count(rows.len() as u64, "feature level"));
-    Ok(Listing::new(json!({"features": rows}))
+    let changes =
+        json!({"features": rows, "min_insync_replicas_removed": fragile.with_lowered_minimum});
+    Ok(Listing::new(changes)
         .table("features", &["feature", "old_level", "new_level"])
         .outcome(change.dry_run, &done))
 }

@@ -5,9 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, value_parser};
 use serde_json::json;
-use strandline_client::configs::Resource;
 use strandline_client::{Client, Error, Router, To, check, string};
-use strandline_config::ConfigSource;
 use strandline_node::text::units::{rate_bytes, spell_size};
 use strandline_wire::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -78,7 +76,6 @@ pub(super) async fn run(router: &Router, options: &Move) -> Result<Listing, Admi
     if let Some(rate) = options.throttle {
         note(&format!("--throttle is {} per second", spell_size(rate)));
     }
-    note_low_minimums(router, &plan, &states).await;
     let mut failures = Failures::new();
     let mut throttle = Throttle::default();
     if !options.dry_run {
@@ -349,27 +346,6 @@ impl Status for Moving {
 
     fn progress(&self) -> String {
         format!("{} left to move", count(self.0.len() as u64, "partition"))
-    }
-}
-
-/// Names the topics that rise from two replicas and keep their own `min.insync.replicas=1` (D-17).
-async fn note_low_minimums(router: &Router, plan: &[Target], states: &States) {
-    let rising = plan.iter().filter(|target| {
-        target.replicas.len() > 2 && states[&target.place()].replica_nodes.len() == 2
-    });
-    for topic in BTreeSet::from_iter(rising.map(|target| target.topic.as_str())) {
-        // The move needs no right to read the settings.
-        let settings = Resource::Topic(topic).describe(router, false).await;
-        let is_low = settings.iter().flatten().any(|setting| {
-            &*setting.name == "min.insync.replicas"
-                && setting.config_source == ConfigSource::Topic.wire()
-                && setting.value.as_deref() == Some("1")
-        });
-        if is_low {
-            note(&format!(
-                "topic {topic} keeps min.insync.replicas=1: after the move, remove it with 'strandline configs unset --topic {topic} min.insync.replicas'"
-            ));
-        }
     }
 }
 
