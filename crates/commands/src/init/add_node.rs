@@ -1,6 +1,7 @@
 //! `strandline init add-node`: writes the folder of a broker that does not vote, or of a listed voter that has none.
 //!
-//! **Crash safety**: the node's folder comes last, so an interrupted command can be repeated.
+//! **Crash safety**: the node's folder comes last, so an interrupted command can be repeated. It may
+//! leave an id unused.
 
 use std::path::Path;
 
@@ -10,18 +11,27 @@ use crate::init::arguments::AddNodeOptions;
 use crate::init::certificates::Certificates;
 use crate::init::error::InitError;
 use crate::init::files::layout::{
-    ADMIN_PROFILE, ENVIRONMENT, KEY_STORE, NODES, NewFile, SECRETS, SETTINGS, TRUST_STORE,
+    ADMIN_PROFILE, ENVIRONMENT, HIGHEST_ID, KEY_STORE, NODES, NewFile, SECRETS, SETTINGS,
+    TRUST_STORE,
 };
-use crate::init::files::prometheus;
+use crate::init::files::{highest_id, prometheus};
 use crate::init::folder::{self, Folder, StoredNode};
 use crate::init::host::Host;
 use crate::init::report::{self, Report};
 use crate::init::topology::{self, Node};
 
+/// A folder without [`HIGHEST_ID`] does not show its retired nodes. Ids are given out in order, so
+/// theirs are at most this far above the remaining ones.
+const SKIPPED_IDS: i32 = 100;
+
 pub(super) fn run(options: &AddNodeOptions, now_seconds: i64) -> Result<Report, InitError> {
     let folder = Folder::open(&options.folder)?;
     let stored = folder.nodes()?;
-    let node = new_node(&stored, options).map_err(InitError::invalid)?;
+    let recorded_id = folder.read(HIGHEST_ID)?;
+    let recorded_id = recorded_id.as_deref().map(highest_id::parse).transpose();
+    let recorded_id =
+        recorded_id.map_err(|why| InitError::damaged(&folder.join(HIGHEST_ID), why))?;
+    let node = new_node(&stored, recorded_id, options).map_err(InitError::invalid)?;
     let model = model_for(&node, &stored);
     let model = model.map_err(|why| InitError::damaged(&folder.join(NODES), why))?;
     let model_path = folder.join(model.folder.join(SETTINGS));
@@ -43,11 +53,19 @@ pub(super) fn run(options: &AddNodeOptions, now_seconds: i64) -> Result<Report, 
     let own_folder = folder.join(NODES).join(node.host.as_str());
     folder::check_absent(&own_folder)?;
     let target = prometheus::target(&node.host, settings.http_port());
+    if !node.is_voter {
+        folder.replace(&highest_id::file(node.id))?;
+    }
     folder.add(&target)?;
     folder::create(&own_folder, &files)?;
 
     let mut warnings = warnings(&stored, model, &node);
     warnings.extend(checked.warning(node.id));
+    if recorded_id.is_none() && !node.is_voter {
+        warnings.push(format!(
+            "the folder had no file {HIGHEST_ID}, so the node's id skips {SKIPPED_IDS} that retired nodes may have had"
+        ));
+    }
     let table = report::nodes([(&node, checked.expiry.certificate_seconds)].into_iter());
     Ok(Report {
         text: format!(
@@ -60,7 +78,11 @@ pub(super) fn run(options: &AddNodeOptions, now_seconds: i64) -> Result<Report, 
     })
 }
 
-fn new_node(stored: &[StoredNode], options: &AddNodeOptions) -> Result<Node, String> {
+fn new_node(
+    stored: &[StoredNode],
+    recorded_id: Option<i32>,
+    options: &AddNodeOptions,
+) -> Result<Node, String> {
     let host = &options.node.host;
     for other in stored {
         if other.hosts.contains(host) {
@@ -85,6 +107,10 @@ fn new_node(stored: &[StoredNode], options: &AddNodeOptions) -> Result<Node, Str
     let voters = stored.iter().flat_map(|other| other.settings.voters());
     let ids = stored.iter().map(|other| other.id);
     let highest = ids.chain(voters.map(|(id, _)| id)).max().unwrap_or(0);
+    let highest = match recorded_id {
+        Some(recorded) => highest.max(recorded),
+        None => highest.saturating_add(SKIPPED_IDS),
+    };
     Ok(Node {
         id: highest.checked_add(1).ok_or("no higher node.id is left")?,
         host: host.clone(),

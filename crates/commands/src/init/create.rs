@@ -17,7 +17,7 @@ use crate::init::files::new_settings::{self, Cluster};
 use crate::init::files::node_settings::NodeSettings;
 use crate::init::files::policy::{self, S3Options};
 use crate::init::files::secrets::Secrets;
-use crate::init::files::{clients, environment, prometheus};
+use crate::init::files::{clients, environment, highest_id, prometheus};
 use crate::init::folder;
 use crate::init::report::{self, Report};
 use crate::init::store::{Cloud, Store, aws_region};
@@ -148,6 +148,7 @@ impl Plan {
             NewFile::public(TRUST_STORE, &trust_store),
             NewFile::public(POLICY, policy::document(&self.store, &s3)),
         ];
+        files.extend(self.nodes.last().map(|node| highest_id::file(node.id)));
         let authority = certificates.authority();
         files.extend(authority.map(|own| NewFile::secret(AUTHORITY_KEY, own.to_pem())));
         files.extend(clients::files(&self.nodes, &secrets, &trust_store));

@@ -2,6 +2,7 @@
 
 pub(super) mod clients;
 pub(super) mod environment;
+pub(super) mod highest_id;
 pub(super) mod layout;
 pub(super) mod new_settings;
 pub(super) mod node_settings;

@@ -181,6 +181,27 @@ fn a_listed_voter_without_a_folder_returns_with_its_id() {
 }
 
 #[test]
+fn the_id_of_a_retired_node_is_not_given_out_again() {
+    let place = Place::new();
+    let add_and_retire = |host: &str| {
+        let line = format!("add-node @/prod --node {host}=eu-west-1a");
+        place.run(&line, NOW).unwrap();
+        let text = place.read(&format!("prod/nodes/{host}/server.properties"));
+        fs::remove_dir_all(place.path(&format!("prod/nodes/{host}"))).unwrap();
+        NodeSettings::parse(text).unwrap().id().unwrap()
+    };
+    place.run(&format!("{CREATE} --node d=z"), NOW).unwrap();
+    fs::remove_dir_all(place.path("prod/nodes/d")).unwrap();
+    assert_eq!(["d", "e"].map(add_and_retire), [5, 6]);
+    place.write("prod/highest-node-id", "");
+    let error = place.refusal("add-node @/prod --node f=z");
+    assert!(error.contains("highest-node-id"), "{error}");
+    // Release 0.6.0 did not write the file.
+    fs::remove_file(place.path("prod/highest-node-id")).unwrap();
+    assert_eq!(["f", "g"].map(add_and_retire), [104, 105]);
+}
+
+#[test]
 fn a_mistake_is_named_and_nothing_is_written() {
     let place = Place::new();
     place.write("exported", "export A=b");
@@ -234,10 +255,11 @@ fn only_a_renewal_replaces_files_and_only_certificates() {
     assert!(place.refusal(CREATE).contains("overwrites nothing"));
     let error = place.refusal("add-node @/prod --node FD00:0::3=z");
     assert!(error.contains("already node 3"), "{error}");
-    let before = place.files();
+    let mut before = place.files();
     let added = place.run("add-node @/prod --node d=eu-wets-1a", NOW);
     assert!(added.unwrap().warnings[0].contains("check the spelling"));
-    assert!(place.changed_since(&before).is_empty());
+    assert_eq!(place.changed_since(&before), ["prod/highest-node-id"]);
+    before.remove("prod/highest-node-id");
     // The old certificates have expired by then.
     let later = NOW + 2 * YEAR;
     let trust_store = place.read("prod/ca.pem");

@@ -160,15 +160,41 @@ pub(super) fn value_of<'a>(flags: &'a [String], name: &str) -> Option<&'a str> {
     Some(pairs.rfind(|pair| pair.0.trim() == name)?.1.trim())
 }
 
+/// A variable of an `EnvironmentFile`.
+pub(crate) struct Assignment<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) value: String,
+    /// The file's text after the `=`, or after the closing quote if the value has one.
+    pub(crate) unquoted: &'a str,
+}
+
+/// Returns the names and values of an `EnvironmentFile`.
+pub(crate) fn parse_environment(text: &str) -> Vec<(String, String)> {
+    let all = assignments(text).into_iter();
+    all.map(|found| (found.name.to_owned(), found.value))
+        .collect()
+}
+
 /// Parses an `EnvironmentFile`. A value in quotes may have several lines.
-pub(crate) fn parse_environment(mut text: &str) -> Vec<(String, String)> {
+pub(crate) fn assignments(mut text: &str) -> Vec<Assignment<'_>> {
     let mut all = Vec::new();
     while !text.is_empty() {
         let (line, rest) = text.split_once('\n').unwrap_or((text, ""));
         match line.split_once('=') {
             Some((name, _)) if is_variable(name.trim()) => {
-                text = text[name.len() + 1..].trim_start_matches([' ', '\t']);
-                all.push((name.trim().to_owned(), take_value(&mut text)));
+                let after_name = &text[name.len() + 1..];
+                text = after_name.trim_start_matches([' ', '\t']);
+                let is_quoted = text.starts_with(['"', '\'']);
+                let value = take_value(&mut text);
+                let unquoted = match is_quoted {
+                    true => text.lines().next().unwrap_or_default(),
+                    false => &after_name[..after_name.len() - text.len()],
+                };
+                all.push(Assignment {
+                    name: name.trim(),
+                    value,
+                    unquoted,
+                });
             }
             _ => text = rest,
         }

@@ -1,6 +1,6 @@
 //! Checks the file of `--environment`. Errors never repeat a line.
 
-use crate::service::unit::parse_environment;
+use crate::service::unit::{Assignment, assignments, parse_environment};
 
 /// Returns the names and values. systemd would silently skip the lines of a shell script, and
 /// misread a credentials file of AWS.
@@ -26,10 +26,19 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, String)>, String> {
             "the value of {name} includes the next variable: close its quote"
         ));
     }
+    if let Some(Assignment { name, .. }) = assignments(text).into_iter().find(has_comment) {
+        return Err(format!(
+            "the line of {name} has ' #' outside quotes, which systemd makes a part of the value: move the comment to its own line, or quote the value"
+        ));
+    }
     if variables.is_empty() {
         return Err("the file has no line of the form NAME=VALUE".to_owned());
     }
     Ok(variables)
+}
+
+fn has_comment(assignment: &Assignment) -> bool {
+    assignment.unquoted.contains(" #") || assignment.unquoted.contains("\t#")
 }
 
 fn is_continued(line: &str) -> bool {
@@ -57,6 +66,30 @@ mod tests {
         assert_eq!(parse("# keys\n\nA=\"b=c\"\n"), Ok(expected));
         for bad in ["", "export A=hunter2", "[default]\na=hunter2", "hunter2"] {
             assert!(!parse(bad).unwrap_err().contains("hunter2"));
+        }
+    }
+
+    #[test]
+    fn a_comment_after_a_value_is_refused() {
+        for bad in [
+            "A=hunter2 # old",
+            "B=b\nA=hunter2\t#old\n",
+            "A= # hunter2",
+            "A=\"hunter2\" # old",
+            "A=hunter2\\\nmore # old",
+        ] {
+            let error = parse(bad).unwrap_err();
+            assert!(error.contains("A has ' #'"), "{bad}: {error}");
+            assert!(!error.contains("hunter2"));
+        }
+        for good in [
+            "A=b#c",
+            "A=#b",
+            "A='b #c'\n # d",
+            "A=\"b\n #c\"",
+            "A=b\n # c",
+        ] {
+            assert!(parse(good).is_ok(), "{good}");
         }
     }
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 /// Has one folder per node, named as its host.
 pub(crate) const NODES: &str = "nodes";
+pub(crate) const HIGHEST_ID: &str = "highest-node-id";
 pub(crate) const PROMETHEUS: &str = "prometheus";
 pub(crate) const ADMIN_PROFILE: &str = "admin.properties";
 pub(crate) const CLIENT_TEMPLATE: &str = "client.properties";
