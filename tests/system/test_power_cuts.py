@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -93,6 +94,36 @@ def test_a_power_cut_fences_the_producers_and_a_kill_does_not(operate, size):
     site.await_line("fenced a producer", "payer")
     commit(site, producer_of(site), "payments")
     assert not site.cluster.logged(TORN)
+
+
+def test_a_remount_fences_the_producers_and_a_new_container_or_owner_does_not(operate, tmp_path):
+    site = operate(1, NO_CUTS)
+    image, disk = tmp_path / "image", site.disk(1)
+    disk.mkdir(exist_ok=True)
+    subprocess.run(["mkfs.ext4", "-q", "-I", "256", "-b", "4096", image, "256M"], check=True)
+    mount = ["mount", "-o", "loop", image, disk]
+    subprocess.run(mount, check=True)
+    # As in a container, each run has its own mounts.
+    site.nodes[1].inside = ["unshare", "--mount"]
+    try:
+        site.start().create("payments")
+        producer = producer_of(site)
+        send(producer, "payments")
+        site.kill()
+        site.start().stop(1)
+        subprocess.run(["chown", "-R", "10001", disk], check=True)
+        site.start()
+        producer.commit_transaction(LIMIT_S)
+        assert not site.cluster.logged("may lack records")
+
+        send(producer, "payments")
+        site.kill()
+        subprocess.run(["umount", disk], check=True)
+        subprocess.run(mount, check=True)
+        site.start().await_line("fenced a producer", "payer")
+    finally:
+        site.kill()
+        subprocess.run(["umount", "--lazy", disk], check=False)
 
 
 @pytest.mark.parametrize(("size", "settings"), [(1, COLD), (3, None)], ids=["cold", "local"])

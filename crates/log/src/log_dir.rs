@@ -97,8 +97,8 @@ impl LogDir {
         let reserve = DiskReserve::open(&path, options.reserve_bytes);
         let directory_id = meta_properties::claim(&path, &options.cluster_id, options.node_id.0)?;
         let was_clean = meta_properties::take_clean_marker(&path)?;
-        let power_was_lost = meta_properties::note_boot(&path, was_clean)?;
-        let last_run = LastRun::read(&path);
+        let power_was_lost = meta_properties::note_start(&path, was_clean)?;
+        let last_run = LastRun::examine(&path, was_clean)?;
         let was_used = has_partitions(&path)?;
         let tail = options.tail;
         let open_files = options.open_files;
@@ -181,8 +181,8 @@ impl LogDir {
         };
         let is_newest = broker_epoch.is_none_or(|epoch| run.broker_epoch >= epoch);
         // Recovery removes the `last-run` file when it truncates a log at a corrupt batch.
-        let is_whole = LastRun::read(self.path()).is_some();
-        is_newest && is_whole && !self.power_was_lost && run.matches(self.path(), self.was_clean)
+        let is_whole = !last_run::is_revoked(self.path());
+        is_newest && is_whole && !self.power_was_lost && run.is_intact
     }
 
     /// Records the broker epoch of this run. Set `is_complete` if no records can be missing, or if the
@@ -216,8 +216,8 @@ impl LogDir {
         self.next_producer_id.raise(next)
     }
 
-    /// Returns true if the machine restarted without a clean shutdown, so unflushed data may be
-    /// lost. Killing only the process loses no written data. Stays true across restarts until
+    /// Returns true if the machine restarted or the file system was unmounted without a clean
+    /// shutdown, so unflushed data may be lost. Killing only the process loses no written data. Stays true across restarts until
     /// [`LogDir::begin_run`] is called with `is_complete` set.
     pub fn power_was_lost(&self) -> bool {
         self.power_was_lost

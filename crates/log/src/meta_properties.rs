@@ -1,8 +1,10 @@
-//! A log directory's identity (`meta.properties`), clean shutdown marker and boot id.
+//! A log directory's identity (`meta.properties`), clean shutdown marker, boot id and mount.
 //!
-//! The identity consists of the cluster, node and directory ids. The boot id of the last startup
-//! distinguishes a machine restart from a killed process, which loses no written data. A power loss
-//! stays recorded across restarts until the broker clears it.
+//! The identity consists of the cluster, node and directory ids. A killed process loses no written
+//! data. The boot id and the mount of the last startup tell it from a loss of the page cache, which
+//! counts as a power loss. That stays recorded across restarts until the broker clears it.
+
+mod mount;
 
 use std::fs;
 use std::path::Path;
@@ -11,10 +13,12 @@ use strandline_types::TopicId;
 
 use crate::error::LogError;
 use crate::sys;
+use mount::Mount;
 
 pub(crate) const FILE_NAME: &str = "meta.properties";
 const CLEAN_MARKER: &str = ".kafka_cleanshutdown";
 const BOOT_ID: &str = "boot-id";
+const LAST_MOUNT: &str = "last-mount";
 const POWER_LOST: &str = "power-was-lost";
 const MACHINE_BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
@@ -91,20 +95,37 @@ pub(crate) fn boot_id() -> Option<String> {
     fs::read_to_string(MACHINE_BOOT_ID).ok()
 }
 
-/// Stores the boot id. Returns true if the last shutdown was unclean and the machine may have
-/// rebooted since. Returns false for a new directory. Stays true until [`forget_power_loss`].
-pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
-    let path = dir.join(BOOT_ID);
-    let before = fs::read_to_string(&path).ok();
-    let now = boot_id();
-    let is_same = before.is_some() && before == now;
+/// Stores the boot id and the mount. Returns true if the last shutdown was unclean, and the machine
+/// may have rebooted or the file system may have been unmounted since. Returns false for a new
+/// directory. Stays true until [`forget_power_loss`].
+pub(crate) fn note_start(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
+    let read = |name| {
+        let bytes = sys::read_if_exists(&dir.join(name))?;
+        Ok::<_, LogError>(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    };
+    let last_boot = read(BOOT_ID)?;
+    let boot = boot_id();
+    let is_same_boot = last_boot.is_some() && last_boot == boot;
+    let last_mount = read(LAST_MOUNT)?.map(|text| Mount::parse(&text));
+    let mount = Mount::of(dir);
+    // Up to 0.6.0, a run left only its boot id.
+    let has_page_cache =
+        is_same_boot && last_mount.as_ref().is_none_or(|last| mount.continues(last));
     let lost = dir.join(POWER_LOST);
-    if !is_same && before.is_some() && !was_clean {
-        // Record the power loss first. It cannot be detected once the boot id is updated.
+    if !has_page_cache && last_boot.is_some() && !was_clean {
+        tracing::info!(
+            dir = %dir.display(), is_same_boot,
+            "the last stop was unclean, and nothing shows that the file system has stayed mounted: unflushed records may be lost"
+        );
+        // Record the power loss first. It cannot be detected once the other files are updated.
         sys::replace_file(&lost, &[], true)?;
     }
-    if !is_same {
-        sys::replace_file(&path, now.unwrap_or_default().as_bytes(), true)?;
+    if !has_page_cache || last_mount.is_none() {
+        sys::replace_file(&dir.join(LAST_MOUNT), mount.to_string().as_bytes(), true)?;
+    }
+    if !is_same_boot {
+        let text = boot.unwrap_or_default();
+        sys::replace_file(&dir.join(BOOT_ID), text.as_bytes(), true)?;
     }
     lost.try_exists().map_err(|e| LogError::io("stat", lost, e))
 }

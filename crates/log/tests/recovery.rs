@@ -605,3 +605,27 @@ fn power_loss_stays_recorded_until_cleared() {
     fixture.load();
     assert!(!fixture.dir().power_was_lost());
 }
+
+#[test]
+fn remount_is_a_power_loss_only_after_an_unclean_stop() {
+    let mut fixture = filled(30);
+    let path = fixture.temp.path().join("last-mount");
+    let remount = || fs::write(&path, "mount 1\nsysfs 1\n").unwrap();
+    fixture.dir().begin_run(1, true).unwrap();
+    fixture.close();
+    remount();
+    fixture.load();
+    assert!(fixture.dir().is_complete(Some(1)));
+    // Release 0.6.0 was killed.
+    fixture.crash();
+    fs::remove_file(&path).unwrap();
+    fixture.load();
+    assert!(fixture.dir().is_complete(Some(1)) && path.is_file());
+    fixture.crash();
+    remount();
+    for _ in 0..2 {
+        fixture.load();
+        assert!(fixture.dir().power_was_lost() && !fixture.dir().is_complete(Some(1)));
+        fixture.crash();
+    }
+}

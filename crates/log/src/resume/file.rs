@@ -1,7 +1,7 @@
 //! The `resume-points` file, which has the resume points of all logs of a directory.
 //!
 //! **Crash safety**: entries are appended, and count once the header covers them. The file is never
-//! flushed, because it is void after a reboot. If a write fails, the file is removed.
+//! flushed, because it is void after a power loss. If a write fails, the file is removed.
 //!
 //! **Consistency**: a release without this file leaves it in place while it changes the logs. But every
 //! release removes `segments-at-stop` before it loads a log. So the points count only beside an empty
@@ -174,7 +174,7 @@ impl ResumeFile {
     fn rewrite(&mut self, new: &NewPoints) -> Result<(), LogError> {
         let path = self.path();
         let fingerprint = last_run::fingerprint(&self.dir)
-            .ok_or_else(|| LogError::corrupt(&path, "the directory or the boot has no identity"))?;
+            .ok_or_else(|| LogError::corrupt(&path, "the directory has no identity"))?;
         let mut content = vec![0; HEADER_BYTES];
         put_text(&mut content, &fingerprint);
         let is_first = self.open.take().is_none();

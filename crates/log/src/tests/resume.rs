@@ -417,7 +417,7 @@ fn a_failed_flush_at_the_stop_voids_the_points() {
     fail_flushes_below(&root.path().join("t-0"));
     assert!(broker.dir.close().is_err());
     allow_flushes_below(&root.path().join("t-0"));
-    assert_eq!(last_run::LastRun::read(root.path()), None);
+    assert!(last_run::is_revoked(root.path()));
     assert!(broker.restart().1 >= 1000 * BATCH_BYTES);
 }
 
