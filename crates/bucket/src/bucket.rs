@@ -4,6 +4,8 @@
 //! safety**: writes are atomic. The local-directory store syncs the file and its directory before
 //! it returns. **Retries**: this layer retries according to [`RetryPolicies`]; the layers above do
 //! not. **Cancellation**: a cancelled write may still take effect.
+//!
+//! A 404 without a body may come from a proxy. It is an outage until the store confirms it.
 
 use std::fmt;
 use std::future::Future;
@@ -14,7 +16,7 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
-use object_store::list::PaginatedListStore;
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{
@@ -39,6 +41,9 @@ use crate::slow_gets::SlowGets;
 
 /// The first part of the keys of the short-lived objects that replicate records between zones.
 pub const PARCELS_PREFIX: &str = "parcels";
+
+/// Few keys start with another key, but a store may send empty pages.
+const CONFIRMING_PAGES: usize = 10;
 
 /// One attempt of a request. It returns the number of payload bytes.
 type Attempt<'a> = BoxFuture<'a, object_store::Result<u64>>;
@@ -365,11 +370,15 @@ impl Bucket {
                     BucketError::new(op, key, BucketErrorKind::Timeout, text)
                 }
             };
-            counted.end(Some(&error));
             match error.kind() {
                 BucketErrorKind::Timeout | BucketErrorKind::Throttled => slot.overloaded(),
                 _ => drop(slot),
             }
+            // The confirmation needs a slot too.
+            if error.is_unconfirmed_404() && self.confirm_absence(op, key).await {
+                error = error.confirmed_404();
+            }
+            counted.end(Some(&error));
             self.metrics.observe(op, key, error.kind().label(), 0, took);
             maybe_done |= error.outcome() == Outcome::MaybeDone;
             if let Some((renewal, count)) = renewal.filter(|_| error.may_reject_credentials())
@@ -385,6 +394,62 @@ impl Bucket {
             self.back_off(policy, number).await;
         }
         unreachable!("the loop always returns")
+    }
+
+    /// Returns `true` if the store confirms that `key` is missing, after a 404 without a body.
+    pub(crate) fn confirm_absence<'a>(&'a self, op: Op, key: &'a str) -> BoxFuture<'a, bool> {
+        let once = RetryPolicy {
+            attempts: 1,
+            ..self.retry.read
+        };
+        let path = self.path(key);
+        Box::pin(async move {
+            // Only the 404 of these requests says that their key is missing.
+            if !matches!(op, Op::Get | Op::Head | Op::Delete) {
+                return false;
+            }
+            // No response to a HEAD has a body. That to a GET has one, at a tenth of a listing's price.
+            if op == Op::Head {
+                let get = || {
+                    let range = GetOptions::new().with_range(Some(0..1));
+                    self.store.get_opts(&path, range).map_ok(|_| ((), 0))
+                };
+                match self.retrying(Op::Get, key, once, get).await {
+                    Err(error) if error.is_not_found() => return true,
+                    Err(error) if !error.is_retriable() => {}
+                    _ => return false,
+                }
+            }
+            self.is_unlisted(key, &path, once).await
+        })
+    }
+
+    /// Returns `true` if a complete listing lacks the object.
+    async fn is_unlisted(&self, key: &str, path: &Path, policy: RetryPolicy) -> bool {
+        let Some(store) = &self.pages else {
+            return false;
+        };
+        let mut options = PaginatedListOptions {
+            delimiter: Some("/".into()),
+            ..Default::default()
+        };
+        for _ in 0..CONFIRMING_PAGES {
+            let list = || {
+                let page = store.list_paginated(Some(path.as_ref()), options.clone());
+                page.map_ok(|page| (page, 0))
+            };
+            let Ok(page) = self.retrying(Op::List, key, policy, list).await else {
+                return false;
+            };
+            if (page.result.objects.iter()).any(|object| object.location == *path) {
+                return false;
+            }
+            options.page_token = page.page_token.filter(|token| !token.is_empty());
+            if options.page_token.is_none() {
+                return true;
+            }
+        }
+        false
     }
 
     /// Sleeps after a failed attempt. `attempt` counts from 1.

@@ -46,7 +46,7 @@ impl Bucket {
     ) -> Result<(), BucketError> {
         let source = &self.path(from);
         let target = &self.path(to);
-        self.retrying(Op::Put, to, policy, || async move {
+        let copy = self.retrying(Op::Put, to, policy, || async move {
             // In a directory, only this call is a single step: it creates a hard link.
             let copied = if self.kind == StoreKind::LocalDirectory {
                 match self.store.copy_if_not_exists(source, target).await {
@@ -61,8 +61,15 @@ impl Bucket {
                 self.store.copy(source, target).await
             };
             copied.map(|()| ((), 0))
-        })
-        .await
+        });
+        match copy.await {
+            Err(error)
+                if error.is_unconfirmed_404() && self.confirm_absence(Op::Get, from).await =>
+            {
+                Err(error.confirmed_404())
+            }
+            copied => copied,
+        }
     }
 
     /// Copies an object to the same key in `to`, replacing any existing object. Buffers at most 16

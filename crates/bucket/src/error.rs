@@ -218,6 +218,7 @@ impl BucketError {
         let kind = match classify(&error) {
             // A read conflicts with no other request. Azure refuses an archived blob with a 409.
             BucketErrorKind::Conflict if !op.is_write() => BucketErrorKind::Invalid,
+            BucketErrorKind::NotFound if is_bare_404(&error) => BucketErrorKind::Server,
             kind => kind,
         };
         Self::new(op, key, kind, error)
@@ -262,8 +263,23 @@ impl BucketError {
         let text = full_message(&*self.source);
         match element(&text, "Code") {
             Some(code) => !MISSING_BUCKET.contains(&code),
-            // A directory sends no response, and the response to a HEAD has no body.
+            // A directory sends no response. A 404 without a body has this kind once it is confirmed.
             None => http_body(&text).is_none(),
+        }
+    }
+
+    /// Returns `true` for a 404 without a body. A proxy sends that too, so it counts as an outage.
+    pub(crate) fn is_unconfirmed_404(&self) -> bool {
+        self.kind == BucketErrorKind::Server
+            && Classified::find(&*self.source).is_none()
+            && is_bare_404(&*self.source)
+    }
+
+    /// Records that the store has confirmed a 404 without a body.
+    pub(crate) fn confirmed_404(self) -> Self {
+        Self {
+            kind: BucketErrorKind::NotFound,
+            ..self
         }
     }
 
@@ -436,6 +452,11 @@ pub(crate) fn http_status(text: &str) -> Option<u16> {
     rest.get(..3)?.parse().ok()
 }
 
+fn is_bare_404(error: &(dyn StdError + 'static)) -> bool {
+    let text = full_message(error);
+    http_status(&text) == Some(404) && http_body(&text).is_none()
+}
+
 /// Returns the body of the response that a message quotes, unless it is empty.
 fn http_body(text: &str) -> Option<&str> {
     let (_, response) = text.split_once("status code: ")?;
@@ -464,6 +485,7 @@ mod tests {
             "status code: 503",
             "status code: 429",
             "status code: 408",
+            "status code: 404",
             "status code: 400: <Code>RequestTimeout</Code>",
             "status code: 400: <Code>KMS.ThrottlingException</Code>",
             "connection closed before message completed",
@@ -473,7 +495,7 @@ mod tests {
         }
         for text in [
             "status code: 403",
-            "status code: 404",
+            "status code: 404: <Code>NoSuchBucket</Code>",
             "status code: 409: <Code>BlobArchived</Code>",
             "status code: 400: <Code>ExpiredToken</Code>",
             "status code: 403: <Code>RequestTimeTooSkewed</Code>",
@@ -490,8 +512,6 @@ mod tests {
             error.is_not_found() || error.is_past_end()
         };
         for text in [
-            "status code: 404",
-            "status code: 404 Not Found: ",
             "status code: 404: <Code>NoSuchKey</Code>",
             "status code: 404: <Code>BlobNotFound</Code>",
             "status code: 416: <Code>InvalidRange</Code>",
@@ -501,6 +521,8 @@ mod tests {
         for text in [
             "status code: 404: <Code>NoSuchBucket</Code>",
             "status code: 404: <Code>ContainerNotFound</Code>",
+            "status code: 404",
+            "status code: 404 Not Found: ",
             "status code: 404: <HTML>no route</HTML>",
             "status code: 404 Not Found: 404 page not found",
             r#"status code: 404 Not Found: {"message":"no route"}"#,

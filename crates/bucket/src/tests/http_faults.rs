@@ -81,6 +81,7 @@ async fn completion_with_a_lost_response_succeeds_only_if_the_object_exists() {
             server.on("partNumber", [fault.clone(), object("")]);
             server.on("?uploadId", [fault.clone(), error(404, "NoSuchUpload")]);
             server.on("HEAD", [head]);
+            server.on("GET", [error(404, "NoSuchKey")]);
             assert_eq!(upload(&bucket).await.is_ok(), exists, "{fault:?}");
         }
     }

@@ -37,6 +37,7 @@ async fn s3_copy_is_not_repeated_after_a_lost_response_or_a_deletion() {
     for (status, head) in [(500, moved), (412, reply(404, ""))] {
         let (server, bucket) = store("s3").await;
         server.on("HEAD", [object(""), head]);
+        server.on("GET", [error(404, "NoSuchKey")]);
         server.on("PUT", [error(status, "Failed")]);
         bucket
             .set_storage_class("k", 1, "STANDARD_IA")
