@@ -16,8 +16,12 @@ use crate::record::SETTINGS_VERSION;
 /// Decides whether voters with empty directories may form a new cluster, or join one.
 pub trait FormationGate: Send + Sync + std::fmt::Debug {
     /// Called repeatedly on one voter, and may wait a little. `minority_entry` is the last log entry of a
-    /// minority of voters that still has metadata. No cluster forms in that case.
-    fn check(&self, minority_entry: Option<u64>) -> BoxFuture<'_, Permit>;
+    /// minority of voters that still has metadata. That leaves out the removed voters, but `may_form`
+    /// is `true` only if all listed voters are empty.
+    fn check(&self, minority_entry: Option<u64>, may_form: bool) -> BoxFuture<'_, Permit>;
+
+    /// Returns the listed voters that had left the quorum of a lost cluster. Called repeatedly.
+    fn removed_voters(&self) -> BoxFuture<'_, Vec<VoterAddress>>;
 
     /// Called repeatedly on every voter while all voters are empty. `false` ends the start.
     fn may_stay(&self) -> BoxFuture<'_, bool>;

@@ -1,5 +1,7 @@
 """Empty or stale disks are not taken as the truth about the bucket (H-3 to H-5)."""
 
+import re
+
 import pytest
 
 import wire
@@ -194,6 +196,24 @@ def test_instance_disks_rebuild_the_cluster_without_a_command(operate, size):
     site.empty()
     assert_complete(site.start(), written)
     assert site.cluster_id() == cluster_id
+
+
+@pytest.mark.expected_lines(
+    "waiting to be sure that cluster .* has stopped", "rebuilding the cluster from the bucket", ": waiting for"
+)
+@pytest.mark.parametrize("has_ids", [True, pytest.param(False, marks=pytest.mark.long(reason="repeats the test with ids"))])
+def test_the_automatic_rebuild_does_not_wait_for_a_removed_voter(operate, has_ids):
+    site = operate(3, INSTANCE_DISKS)
+    for node in [] if has_ids else site.nodes.values():
+        node.settings["controller.quorum.bootstrap.servers"] = re.sub(r"\d+@", "", node.settings.pop("controller.quorum.voters"))
+    site.start().create("orders", replicas=[2, 3])
+    written = site.write("orders", numbered("orders"))
+    site.stop(1)
+    eventually(lambda: not site.command("quorum", "remove", 1).returncode, "the removal")
+    succeeded(site.command("unregister", 1))
+    site.cut()
+    site.empty()
+    assert site.start(2, 3).read("orders", 2) == written
 
 
 @pytest.mark.long(reason="rare: the loss of all disks, and a stale backup")

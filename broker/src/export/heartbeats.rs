@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
+use strandline_env::Clock;
 use strandline_metadata::{
     HEARTBEAT_LEVEL, KnownCut, METADATA_VERSION, Metadata, NextHeartbeat, RequestError,
 };
 use strandline_node::location;
-use strandline_recovery::{Catalogue, Heartbeat, Writer};
+use strandline_recovery::{Catalogue, Heartbeat, RecoveryError, Voters, Writer};
 
 use crate::export::capture::Brokers;
 use crate::export::exporter::Newest;
@@ -32,9 +33,34 @@ pub(super) async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Optio
             &brokers.metadata,
         )
     };
-    if let Err(error) = catalogue.beat(heartbeat).await {
+    if let Err(error) = write(&brokers.metadata, catalogue, heartbeat, &host.clock).await {
         tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");
     }
+}
+
+/// Writes `heartbeat` with the quorum's members, for which an automatic rebuild waits.
+pub(crate) async fn write(
+    metadata: &Metadata,
+    catalogue: &Catalogue,
+    heartbeat: Heartbeat,
+    clock: &Clock,
+) -> Result<(), RecoveryError> {
+    let listed = metadata.listed_voters();
+    if listed.is_empty() {
+        return catalogue.beat(heartbeat, &Voters::default()).await;
+    }
+    let quorum = clock.timeout(NUMBER_TIMEOUT, metadata.describe_quorum());
+    let members = quorum.await.unwrap_or_default().voters;
+    let members = Vec::from_iter(members.iter().filter_map(|member| member.node_id));
+    // A broker may outlive the quorum.
+    if members.is_empty() {
+        return catalogue.beat(heartbeat, &catalogue.voters().await?).await;
+    }
+    let mut removed = listed.to_vec();
+    removed.retain(|voter| !members.contains(&voter.node_id));
+    catalogue
+        .beat(heartbeat, &Voters { members, removed })
+        .await
 }
 
 /// Records the `newest` cut and the next heartbeat's number in the metadata, if that is quick.

@@ -3,6 +3,8 @@
 //! Voters ask before they write any metadata. A broker asks again before its cluster first uses the
 //! bucket, because the voters may have had no access to it.
 
+mod removed_voters;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,10 +22,12 @@ use strandline_node::bucket_options;
 use strandline_recovery::{Catalogue, Liveness, LivenessCheck, RecoveryError};
 use strandline_telemetry::Throttle;
 use strandline_tiering::CopyMark;
+use strandline_types::VoterAddress;
 use tokio::sync::Mutex;
 
 use crate::server::error::ServerError;
 use crate::server::joining_access;
+use removed_voters::RemovedVoters;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
@@ -124,6 +128,7 @@ struct State {
     bucket: Option<Arc<Bucket>>,
     /// `None` for a cluster that is alive, or has no topics.
     clusters: HashMap<String, Option<Watched>>,
+    removed: RemovedVoters,
     last: Option<Verdict>,
 }
 
@@ -157,7 +162,7 @@ impl Gate {
     pub(super) async fn admit_standalone(&self) -> Result<(), ServerError> {
         let dir = &self.config.metadata_log_dir;
         while has_no_metadata(dir) || has_unfinished_rebuild(dir) {
-            match self.check(None).await {
+            match self.check(None, true).await {
                 Permit::Continue => break,
                 Permit::Wait(why) => self.warn(&why),
                 Permit::Abort => return Err(self.abort_error().await),
@@ -225,7 +230,7 @@ impl Gate {
         }
     }
 
-    async fn silent(&self, state: &mut State) -> Result<Vec<SilentCluster>, RecoveryError> {
+    fn bucket(&self, state: &mut State) -> Option<Arc<Bucket>> {
         if state.bucket.is_none() {
             let options = bucket_options(&self.config, &self.clock);
             // A missing directory holds no cluster, and the cold tier reports the other errors.
@@ -233,7 +238,11 @@ impl Gate {
                 Bucket::open_existing(&self.config.store_url, options, &mut Registry::default())
                     .ok();
         }
-        let Some(bucket) = &state.bucket else {
+        state.bucket.clone()
+    }
+
+    async fn silent(&self, state: &mut State) -> Result<Vec<SilentCluster>, RecoveryError> {
+        let Some(bucket) = &self.bucket(state) else {
             return Ok(Vec::new());
         };
         let own_id = self.config.strandline.cluster_id.as_ref();
@@ -281,9 +290,37 @@ impl Gate {
         Ok(silent)
     }
 
-    async fn permit(&self, minority_entry: Option<u64>) -> Permit {
+    /// Decides, and makes sure that a rebuild has not left out a member of the lost quorum.
+    async fn verdict(
+        &self,
+        state: &mut State,
+        minority_entry: Option<u64>,
+        may_form: bool,
+    ) -> Result<Verdict, RecoveryError> {
+        let silent = self.silent(state).await?;
+        let own_id = self.config.strandline.cluster_id.as_deref();
+        let verdict = decide(&silent, own_id, self.may_rebuild(), minority_entry);
+        Ok(match (&verdict, &state.bucket) {
+            (Verdict::Rebuild(id), Some(bucket)) => {
+                let obstacle = state.removed.confirm(bucket, &self.config, id).await?;
+                obstacle.map_or(verdict, Verdict::Wait)
+            }
+            (Verdict::Form, _) if !may_form && minority_entry.is_none() => {
+                // A cluster that is alive now may be lost by the time that all voters respond.
+                state.clusters.clear();
+                Verdict::Wait("a new cluster forms only with all listed voters".to_owned())
+            }
+            _ => verdict,
+        })
+    }
+
+    fn may_rebuild(&self) -> bool {
+        self.config.strandline.instance_disks_enable && self.config.settings.is_broker()
+    }
+
+    async fn permit(&self, minority_entry: Option<u64>, may_form: bool) -> Permit {
         let config = &self.config;
-        let may_rebuild = config.strandline.instance_disks_enable && config.settings.is_broker();
+        let may_rebuild = self.may_rebuild();
         if self.has_passed.load(Ordering::Relaxed) || minority_entry.is_some() && !may_rebuild {
             return Permit::Continue;
         }
@@ -300,13 +337,9 @@ impl Gate {
             CHECK_TIMEOUT
         };
         let outage = "waiting for the object store, which may hold a cluster that these empty directories have lost";
-        let verdict = match self.clock.timeout(timeout, self.silent(&mut state)).await {
-            Ok(Ok(silent)) => decide(
-                &silent,
-                config.strandline.cluster_id.as_deref(),
-                may_rebuild,
-                minority_entry,
-            ),
+        let verdict = self.verdict(&mut state, minority_entry, may_form);
+        let verdict = match self.clock.timeout(timeout, verdict).await {
+            Ok(Ok(verdict)) => verdict,
             Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && needs_store => {
                 Verdict::Wait(format!("{outage}: {error}"))
             }
@@ -327,22 +360,36 @@ impl Gate {
 }
 
 impl FormationGate for Gate {
-    fn check(&self, minority_entry: Option<u64>) -> BoxFuture<'_, Permit> {
+    fn check(&self, minority_entry: Option<u64>, may_form: bool) -> BoxFuture<'_, Permit> {
         Box::pin(async move {
             let is_legacy = self.config.semantics == Semantics::Legacy;
-            match self.permit(minority_entry).await {
+            match self.permit(minority_entry, may_form).await {
                 // A new cluster never gets the legacy meaning.
-                Permit::Continue if is_legacy && minority_entry.is_none() => Permit::Abort,
+                Permit::Continue if is_legacy && may_form => Permit::Abort,
                 permit => permit,
             }
         })
     }
 
-    /// A voter with the legacy meaning stays only if the bucket may hold its lost cluster.
+    fn removed_voters(&self) -> BoxFuture<'_, Vec<VoterAddress>> {
+        Box::pin(async {
+            let config = &self.config;
+            if !config.strandline.instance_disks_enable || self.has_passed.load(Ordering::Relaxed) {
+                return Vec::new();
+            }
+            let mut state = self.state.lock().await;
+            match self.bucket(&mut state) {
+                Some(bucket) => state.removed.get(&bucket, config).await,
+                None => Vec::new(),
+            }
+        })
+    }
+
     fn lacks_authorizer(&self) -> bool {
         self.lacks_authorizer
     }
 
+    /// A voter with the legacy meaning stays only if the bucket may hold its lost cluster.
     fn may_stay(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             if self.config.semantics == Semantics::Kafka

@@ -44,7 +44,7 @@ pub(super) struct SplitBrainCheck<'a> {
 }
 
 impl SplitBrainCheck<'_> {
-    fn catalogue(&self) -> Catalogue {
+    pub(super) fn catalogue(&self) -> Catalogue {
         Catalogue::new(Arc::clone(self.tier.bucket()), self.metadata.cluster_id())
     }
 
@@ -189,13 +189,13 @@ impl SplitBrainCheck<'_> {
             };
             heartbeats::next_number(self.metadata, request).await?;
             let (cut, confirmed_ms) = old.map_or((0, 0), |beat| (beat.cut, beat.confirmed_ms));
-            catalogue
-                .beat(Heartbeat {
-                    cut,
-                    confirmed_ms,
-                    ..heartbeats::heartbeat(self.config, broker_epoch, self.metadata)
-                })
-                .await?;
+            let heartbeat = Heartbeat {
+                cut,
+                confirmed_ms,
+                ..heartbeats::heartbeat(self.config, broker_epoch, self.metadata)
+            };
+            let clock = self.tier.bucket().clock();
+            heartbeats::write(self.metadata, &catalogue, heartbeat, clock).await?;
         }
         if let Err(error) = location::settle(self.config) {
             tracing::debug!(%error, "cannot record the node's place: the next start checks again");

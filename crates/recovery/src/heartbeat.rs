@@ -1,11 +1,14 @@
 //! The heartbeat, which shows other processes that the cluster is still alive.
 
 use bytes::Bytes;
+use strandline_types::{BrokerId, VoterAddress};
 
 use crate::catalogue::Catalogue;
 use crate::error::RecoveryError;
 
 const NAME: &str = "heartbeat";
+const MEMBER: &str = "voter=";
+const REMOVED: &str = "removed=";
 /// The timeout of a cluster with default settings, for a heartbeat that is missing or damaged.
 pub(crate) const DEFAULT_TIMEOUT_MS: i64 = 71_000;
 
@@ -37,9 +40,18 @@ pub struct Writer {
     pub number: u64,
 }
 
+/// The metadata quorum at the time of a heartbeat.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Voters {
+    /// Its members. Empty if they are unknown.
+    pub members: Vec<BrokerId>,
+    /// The other voters in the writer's settings.
+    pub removed: Vec<VoterAddress>,
+}
+
 impl Catalogue {
-    /// Replaces the heartbeat.
-    pub async fn beat(&self, beat: Heartbeat) -> Result<(), RecoveryError> {
+    /// Replaces the heartbeat. It must have a writer if there are `voters`.
+    pub async fn beat(&self, beat: Heartbeat, voters: &Voters) -> Result<(), RecoveryError> {
         let writer = beat.writer.map_or_else(String::new, |writer| {
             format!(
                 " {} {} {} {} {}",
@@ -50,11 +62,22 @@ impl Catalogue {
                 writer.number
             )
         });
-        let text = format!(
+        let mut text = format!(
             "{} {} {}{writer}",
             beat.timeout_ms, beat.cut, beat.confirmed_ms
         );
+        text.extend(voters.members.iter().map(|id| format!(" {MEMBER}{id}")));
+        text.extend((voters.removed.iter()).map(|voter| format!(" {REMOVED}{voter}")));
         Ok(self.bucket.put(&self.key(NAME), Bytes::from(text)).await?)
+    }
+
+    /// Returns the voters that the heartbeat names.
+    pub async fn voters(&self) -> Result<Voters, RecoveryError> {
+        match self.bucket.get(&self.key(NAME)).await {
+            Ok(bytes) => Ok(parse_voters(&bytes).unwrap_or_default()),
+            Err(error) if error.is_not_found() => Ok(Voters::default()),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Returns the heartbeat and when it was written, by the store's clock. The heartbeat is `None`
@@ -97,6 +120,18 @@ fn parse(bytes: &[u8]) -> Option<Heartbeat> {
         confirmed_ms: numbers.next()?.parse().ok()?,
         writer: parse_writer(numbers),
     })
+}
+
+fn parse_voters(bytes: &[u8]) -> Option<Voters> {
+    let mut voters = Voters::default();
+    for word in std::str::from_utf8(bytes).ok()?.split(' ') {
+        if let Some(id) = word.strip_prefix(MEMBER) {
+            voters.members.push(BrokerId(id.parse().ok()?));
+        } else if let Some(voter) = word.strip_prefix(REMOVED) {
+            voters.removed.push(voter.parse().ok()?);
+        }
+    }
+    Some(voters)
 }
 
 fn parse_writer<'a>(mut numbers: impl Iterator<Item = &'a str>) -> Option<Writer> {

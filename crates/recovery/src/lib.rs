@@ -37,7 +37,7 @@ pub use catalogue::Catalogue;
 pub use cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, StoredObject};
 pub use discovery::{BrokerRun, Discovered};
 pub use error::RecoveryError;
-pub use heartbeat::{Heartbeat, Writer};
+pub use heartbeat::{Heartbeat, Voters, Writer};
 pub use join::{Join, Joins};
 pub use kept::KeptCuts;
 pub use layout::{ChainRange, Layout, LogEnd};

@@ -1,6 +1,6 @@
 //! The requests that drain, balance and remove nodes.
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, VoterAddress};
 
 use crate::controller::balancing::BalancerStep;
 use crate::error::RequestError;
@@ -12,6 +12,11 @@ use crate::requests::{SetBalancing, SetDraining, UnregisterBroker};
 const BALANCER_LEVEL: i16 = 1;
 
 impl Metadata {
+    /// Returns the voters in this node's settings, with their ids.
+    pub fn listed_voters(&self) -> &[VoterAddress] {
+        &self.member.peers().voters
+    }
+
     /// Starts or ends the drain of a broker. Fails if too few brokers would remain.
     pub async fn set_draining(&self, id: BrokerId, is_draining: bool) -> Result<(), RequestError> {
         self.check_balancer_level()?;

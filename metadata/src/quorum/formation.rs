@@ -103,6 +103,24 @@ pub(crate) fn next_step(
     }
 }
 
+/// Returns the statuses of the voters that are not `removed`. A removed voter's metadata is outdated.
+pub(crate) fn without_removed(
+    statuses: &[(VoterAddress, Option<Status>)],
+    removed: &[VoterAddress],
+) -> Vec<(VoterAddress, Option<Status>)> {
+    let is_member = |voter: &VoterAddress| removed.iter().all(|gone| gone.node_id != voter.node_id);
+    let members = statuses.iter().filter(|(voter, _)| is_member(voter));
+    members.cloned().collect()
+}
+
+/// Returns `true` if `own` has the lowest id, and the others are empty and have its list of voters.
+pub(crate) fn is_first_of_empty(own: &Status, statuses: &[(VoterAddress, Option<Status>)]) -> bool {
+    statuses.iter().all(|(voter, status)| {
+        let is_empty = |status: &Status| !status.has_quorum && status.voters == own.voters;
+        voter.node_id.0 > own.node_id && status.as_ref().is_some_and(is_empty)
+    })
+}
+
 /// Returns the last log entry of the voters that have metadata, if they are too few for a quorum and
 /// `own` is the first of the empty voters. All voters must have responded.
 pub(crate) fn minority_entry(
@@ -215,6 +233,27 @@ mod tests {
         assert_eq!(entry(3, [Some(member(1)), Some(empty(2))]), None);
         assert_eq!(entry(2, [Some(member(1)), Some(member(3))]), None);
         assert_eq!(entry(2, [Some(member(1)), None]), None);
+    }
+
+    #[test]
+    fn a_removed_voter_is_not_awaited_and_its_metadata_does_not_count() {
+        let outdated = Status {
+            has_quorum: true,
+            leader: Some("host2:9093".to_owned()),
+            ..empty(1)
+        };
+        let [one, two, three] = voters().try_into().unwrap();
+        let removed = [one.clone()];
+        for first in [None, Some(empty(1)), Some(outdated)] {
+            let is_first = |own, other: &VoterAddress, status, removed| {
+                let statuses = [(one.clone(), first.clone()), (other.clone(), status)];
+                is_first_of_empty(&empty(own), &without_removed(&statuses, removed))
+            };
+            assert!(is_first(2, &three, Some(empty(3)), &removed[..]));
+            assert!(!is_first(2, &three, Some(empty(3)), &[]));
+            assert!(!is_first(2, &three, None, &removed));
+            assert!(!is_first(3, &two, Some(empty(2)), &removed));
+        }
     }
 
     #[test]

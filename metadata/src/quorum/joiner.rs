@@ -15,10 +15,12 @@ use crate::options::Permit;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::quorum::calls::{call_voter, fetch_status};
-use crate::quorum::formation::{Step, minority_entry, next_step};
+use crate::quorum::formation::{
+    Step, is_first_of_empty, minority_entry, next_step, without_removed,
+};
 use crate::quorum::messages::{Call, Joined, Status};
 use crate::quorum::options::StartOptions;
-use crate::quorum::rejoin::{OwnLog, RejoinStep, has_leader, rejoin_step};
+use crate::quorum::rejoin::{OwnLog, RejoinStep, has_leader, leads, rejoin_step};
 use crate::quorum::service::ControllerService;
 
 /// Timeout for a status request to another voter.
@@ -214,7 +216,6 @@ impl Joiner<'_> {
             return Err(OpenError::OtherSettingsVersion);
         }
         let forms = matches!(step, Step::Form { .. });
-        let minority_entry = minority_entry(own, statuses);
         if let Some(gate) = &self.options.gate {
             // A refusal after the join could leave the quorum without its majority.
             let newest = members().max_by_key(|member| (member.generation, member.offset));
@@ -226,8 +227,18 @@ impl Joiner<'_> {
             if are_all_empty && !gate.may_stay().await {
                 return Err(OpenError::OtherSettingsVersion);
             }
-            if forms || minority_entry.is_some() {
-                match gate.check(minority_entry).await {
+            let is_led = statuses
+                .iter()
+                .any(|(voter, status)| status.as_ref().is_some_and(|status| leads(voter, status)));
+            let removed = match is_led {
+                true => Vec::new(),
+                false => gate.removed_voters().await,
+            };
+            let remaining = without_removed(statuses, &removed);
+            let minority_entry = minority_entry(own, &remaining);
+            let is_first = !removed.is_empty() && is_first_of_empty(own, &remaining);
+            if forms || is_first || minority_entry.is_some() {
+                match gate.check(minority_entry, forms).await {
                     Permit::Continue => {}
                     Permit::Wait(why) => return Ok(Some(why)),
                     Permit::Abort => return Err(OpenError::NotFormed),

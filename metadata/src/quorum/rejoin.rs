@@ -43,7 +43,7 @@ pub(super) enum RejoinStep {
 }
 
 /// A restarted node may report a stale leader, so only a node's report about itself counts.
-fn leads(voter: &VoterAddress, status: &Status) -> bool {
+pub(super) fn leads(voter: &VoterAddress, status: &Status) -> bool {
     status.has_quorum && status.leader.as_ref() == Some(&voter.address)
 }
 

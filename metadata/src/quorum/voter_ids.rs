@@ -71,7 +71,11 @@ pub(super) async fn find(
     let mut logger = WaitLogger::new(options.clock.clone());
     loop {
         let (seen, of_quorum) = ask(&peers, listed).await;
-        let why = match complete(listed, &[seen, of_quorum.clone()].concat()) {
+        let mut known = [seen, of_quorum.clone()].concat();
+        if let Some(gate) = options.gate.as_ref().filter(|_| of_quorum.is_empty()) {
+            known.extend(gate.removed_voters().await);
+        }
+        let why = match complete(listed, &known) {
             _ if !is_voter && !of_quorum.is_empty() => return Ok(of_quorum),
             _ if !is_voter => {
                 "waiting for a controller that is in a quorum; it must be a Strandline node"

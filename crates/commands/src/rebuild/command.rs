@@ -15,7 +15,7 @@ use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
 use strandline_node::exported_image::default_retention;
 use strandline_node::{bucket_options, dynamic_configs, features};
 use strandline_recovery::{
-    Catalogue, Cut, Discovered, Heartbeat, KeptCuts, LivenessCheck, ObjectId, RecoveryError,
+    Catalogue, Cut, Discovered, Heartbeat, KeptCuts, LivenessCheck, ObjectId, RecoveryError, Voters,
 };
 use strandline_tiering::{CopyMark, LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -289,7 +289,7 @@ impl Rebuild<'_> {
             writer: None,
         };
         let catalogue = Catalogue::new(Arc::clone(&self.bucket), copy_id);
-        Ok(catalogue.beat(heartbeat).await?)
+        Ok(catalogue.beat(heartbeat, &Voters::default()).await?)
     }
 
     fn tier(&self, cluster_id: &str) -> Result<RemoteTier, RebuildError> {

@@ -4,10 +4,12 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use strandline_tiering::LastRun;
+use strandline_types::BrokerId;
 
 use super::{TOPIC, advance, catalogue, content};
 use crate::{
-    BrokerRun, Cut, ExportedLog, Heartbeat, KeptCuts, Liveness, LivenessCheck, Update, Writer,
+    BrokerRun, Cut, ExportedLog, Heartbeat, KeptCuts, Liveness, LivenessCheck, Update, Voters,
+    Writer,
 };
 
 const BEAT: Heartbeat = Heartbeat {
@@ -97,23 +99,39 @@ async fn a_heartbeat_is_readable_with_and_without_its_writer() {
     let catalogue = catalogue();
     for writer in [BEAT.writer, None] {
         let beat = Heartbeat { writer, ..BEAT };
-        catalogue.beat(beat).await.unwrap();
+        catalogue.beat(beat, &Voters::default()).await.unwrap();
         assert_eq!(catalogue.heartbeat().await.unwrap().unwrap().0, Some(beat));
     }
+}
+
+#[tokio::test]
+async fn the_voters_follow_the_fields_that_earlier_releases_read() {
+    let catalogue = catalogue();
+    assert_eq!(catalogue.voters().await.unwrap(), Voters::default());
+    let voters = Voters {
+        members: vec![BrokerId(1), BrokerId(2)],
+        removed: vec!["3@host:9093".parse().unwrap()],
+    };
+    catalogue.beat(BEAT, &voters).await.unwrap();
+    let text = catalogue.bucket.get(&catalogue.key("heartbeat")).await;
+    let sample = b" 9 voter=1 voter=2 removed=3@host:9093";
+    assert!(text.unwrap().ends_with(sample));
+    assert_eq!(catalogue.voters().await.unwrap(), voters);
+    assert_eq!(catalogue.heartbeat().await.unwrap().unwrap().0, Some(BEAT));
 }
 
 // H-6
 #[tokio::test]
 async fn a_cluster_is_alive_if_its_heartbeat_advances_and_stopped_once_it_expires() {
     let catalogue = catalogue();
-    catalogue.beat(BEAT).await.unwrap();
+    catalogue.beat(BEAT, &Voters::default()).await.unwrap();
     let liveness_check = LivenessCheck::take(&catalogue, &[]).await.unwrap();
     assert_eq!(liveness_check.check().await.unwrap(), Liveness::Unknown);
     let next = Heartbeat {
         timeout_ms: 0,
         ..BEAT
     };
-    catalogue.beat(next).await.unwrap();
+    catalogue.beat(next, &Voters::default()).await.unwrap();
     assert_eq!(
         liveness_check.check().await.unwrap(),
         Liveness::Alive(Some(next))
@@ -126,7 +144,7 @@ async fn a_cluster_is_alive_if_its_heartbeat_advances_and_stopped_once_it_expire
 #[tokio::test]
 async fn only_a_clean_stop_after_the_last_heartbeat_ends_the_wait() {
     let catalogue = catalogue();
-    catalogue.beat(BEAT).await.unwrap();
+    catalogue.beat(BEAT, &Voters::default()).await.unwrap();
     let beat_ms = catalogue.heartbeat().await.unwrap().unwrap().1;
     let take = async |has_ended, modified_ms| {
         let run = BrokerRun {
