@@ -277,7 +277,8 @@ def older_than_the_chains(check, stack):
         ranges = site.commands.segments("debits")
         equal((ranges[0]["first_offset"], ranges[-1]["last_offset"]), (0, 2), "the chain")
     with check("a catalogue that is older than the chains is completed from them, and names the transactions that lost a part"):
-        terminate_without_cut(site, node)
+        # A stop would record a cut that the node needs at its start.
+        node.kill()
         node.settings["strandline.recovery.untiered.enable"] = "false"
         node.start()
         await_tiered(node, "debits")

@@ -6,13 +6,15 @@ import subprocess
 
 import pytest
 
-import wire
-from checks import wait_until
-from faulty_store import FaultyStore
-from operated import DAY_MS, WARM, numbered
+from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
+from operated import DAY_MS, WARM, eventually, numbered
 from seaweed import SeaweedFS
 
 URL = "strandline.store.url"
+LACKS_CUT = "lacks the cluster's newest cut"
+OTHER_COPY = "writes to another copy of the bucket"
+# A broker that waits for its bucket reports an outage.
+WAITING = EXPECTED_WITHOUT_THE_STORE
 
 
 def copy_bucket(site, name="copy"):
@@ -24,6 +26,16 @@ def copy_bucket(site, name="copy"):
     if running:
         site.start().await_whole()
     return target
+
+
+def change_times(bucket):
+    """Includes the directories, which show even an object that was deleted again."""
+    return {path: path.stat().st_mtime_ns for path in [bucket, *bucket.rglob("*")]}
+
+
+def copy_store(source, target):
+    for key in source.keys():
+        target.call("PUT", f"/strandline/tests/{key}", source.call("GET", f"/strandline/tests/{key}"))
 
 
 def stale_copy(site):
@@ -96,34 +108,32 @@ def test_the_url_changes_only_while_no_broker_uses_another_location(operate):
     assert site.read("orders") == history
 
 
-@pytest.mark.expected_lines("stale copy", "lacks the cluster's newest cut")
-def test_at_the_same_url_only_the_affected_partitions_stop(operate):
+@pytest.mark.expected_lines(*WAITING)
+def test_at_the_same_url_a_node_serves_and_writes_nothing_until_the_cut_is_back(operate):
     site = operate(1).start()
     copy, records = stale_copy(site)
     site.stop(1)
     current = site.nodes[1].dir / "current"
     site.cluster.bucket.rename(current)
     copy.rename(site.cluster.bucket)
-    site.start()
+    before = change_times(site.cluster.bucket)
+    site.start().await_line(LACKS_CUT)
     for topic in records:
         records[topic] |= site.write(topic, numbered("during"))
-        site.await_line("are neither in the manifests", f"{topic}-0")
-    assert site.history("unaffected") == site.read("unaffected")
-    assert site.offset("young", wire.EARLIEST) == 0
-    assert site.cluster.metric("strandline_damage_findings") == len(records)
-    assert "lacks records that have left the disks" in site.command("cut").stdout
-    assert "the chain of young-0 lacks" in site.command_on(1, "verify", site.nodes[1].settings[URL]).stdout
+    assert site.command("cut").returncode
+    assert change_times(site.cluster.bucket) == before
 
-    site.stop(1)
-    shutil.copytree(current, site.cluster.bucket, dirs_exist_ok=True, ignore=shutil.ignore_patterns("recovery", "last-run"))
-    site.start()
+    # The cuts come last, as with `copy-bucket`.
+    shutil.copytree(current, site.cluster.bucket, dirs_exist_ok=True, ignore=shutil.ignore_patterns("cuts"))
+    for cuts in current.glob("recovery/*/cuts"):
+        shutil.copytree(cuts, site.cluster.bucket / cuts.relative_to(current), dirs_exist_ok=True)
     for topic, written in records.items():
         site.await_tiered(topic)
         assert site.read(topic) == written
     assert not site.cluster.metric("strandline_damage_findings")
 
 
-@pytest.mark.expected_lines("stale copy", "lacks the cluster's newest cut", "damaged", "cannot read")
+@pytest.mark.expected_lines(*WAITING, "damaged", "cannot read")
 def test_a_stale_copy_does_not_prove_that_a_damaged_batch_is_lost(operate):
     site = operate(1).start()
     site.create("orders", WARM)
@@ -139,8 +149,8 @@ def test_a_stale_copy_does_not_prove_that_a_damaged_batch_is_lost(operate):
     log.write_bytes(log.read_bytes().replace(b"value of orders-3", b"value of orders-X"))
     site.start()
     assert "the repair waits" in site.await_line("records are damaged on this disk")
-    [consent] = site.objects("accept-loss")
-    consent.write_text("1")
+    [(text, key)] = re.findall(r"write the text '(\d+)' to the object '(\S+)'", site.await_line(LACKS_CUT))
+    (site.cluster.bucket / key).write_text(text)
     site.await_line("leave a gap")
 
 
@@ -193,7 +203,7 @@ def test_a_stale_copy_gets_no_id(operate):
     assert not path.exists()
 
 
-@pytest.mark.expected_lines("stale copy", "still write to", "lacks the cluster's newest cut")
+@pytest.mark.expected_lines("stale copy", "still write to")
 def test_a_new_endpoint_is_checked_like_a_new_url(operate, s3):
     site = operate(3, s3.settings()).start()
     history = site.history("orders")
@@ -201,8 +211,7 @@ def test_a_new_endpoint_is_checked_like_a_new_url(operate, s3):
     node = site.nodes[3]
     with FaultyStore(s3) as same_bucket, SeaweedFS() as other:
         site.stop(3)
-        for key in s3.keys():
-            other.call("PUT", f"/strandline/tests/{key}", s3.call("GET", f"/strandline/tests/{key}"))
+        copy_store(s3, other)
         node.settings.update(other.settings())
         assert node.settings[URL] == site.nodes[1].settings[URL]
         assert re.search("(still write to|is a stale copy).* the former endpoint", node.refuses(120)[1])
@@ -213,62 +222,59 @@ def test_a_new_endpoint_is_checked_like_a_new_url(operate, s3):
         site.kill()
 
 
-@pytest.mark.expected_lines("stale copy", "lacks the cluster's newest cut")
+@pytest.mark.expected_lines(*WAITING)
 def test_a_copy_that_has_not_reached_the_cuts_is_no_consent(operate):
     site = operate(1).start()
     site.history("orders")
     site.cut()
     site.kill()
     shutil.rmtree(site.cluster.bucket / "recovery")
-    site.start()
-    [consent] = site.objects("accept-loss")
-    assert consent.read_text() == "no"
+    site.start().await_line(LACKS_CUT)
+    assert not site.objects("accept-loss")
 
 
-@pytest.mark.expected_lines("stale copy", "still write to", "lacks the cluster's newest cut", "recovery catalogue")
-def test_a_node_that_has_missed_the_move_to_a_new_endpoint_stops(operate, s3):
-    site = operate(3, s3.settings()).start()
-    history = site.history("orders")
-    site.cut()
-    site.kill()
-    forgotten = site.nodes[3]
-    with SeaweedFS() as other:
-        for key in s3.keys():
-            other.call("PUT", f"/strandline/tests/{key}", s3.call("GET", f"/strandline/tests/{key}"))
-        for number in (1, 2):
-            site.nodes[number].settings.update(other.settings())
-        site.start(1, 2)
+@pytest.mark.expected_lines(*WAITING)
+def test_a_node_that_has_missed_the_move_to_a_new_endpoint_writes_nothing(operate, s3):
+    with FaultyStore(s3) as old, SeaweedFS() as new:
+        site = operate(3, old.settings()).start()
+        history = site.history("orders")
         site.cut()
-        assert "still write to this URL in another account or at another endpoint" in forgotten.refuses(120)[1]
+        site.kill()
+        copy_store(s3, new)
+        for number in (1, 2):
+            site.nodes[number].settings.update(new.settings())
+        site.start(1, 2).cut()
+        site.kill()
 
-        forgotten.settings.update(other.settings())
-        site.start(3).await_whole()
+        earlier = len(old.seen())
+        site.start().await_line(LACKS_CUT)
+        history |= site.write("orders", numbered("later"))
+        site.await_tiered("orders")
+        assert {request.method for request in old.seen(earlier)} <= {"GET", "HEAD"}
+
+        site.edit_files(new.settings(), 3)
         assert site.read("orders") == history
         site.kill()
 
 
-@pytest.mark.expected_lines("stale copy", "still write to", "lacks the cluster's newest cut", "recovery catalogue")
-def test_nodes_that_start_together_do_not_keep_using_two_endpoints(operate, s3):
-    site = operate(3, s3.settings()).start()
+@pytest.mark.expected_lines(*WAITING)
+def test_a_node_that_starts_before_the_first_cut_after_a_move_uploads_nothing(operate, s3):
+    site = operate(3, {**s3.settings(), "strandline.recovery.interval.ms": DAY_MS}).start()
     site.history("orders")
     site.cut()
     site.kill()
-    with SeaweedFS() as other:
-        for key in s3.keys():
-            other.call("PUT", f"/strandline/tests/{key}", s3.call("GET", f"/strandline/tests/{key}"))
-        moved = [site.nodes[1], site.nodes[2]]
-        forgotten = site.nodes[3]
-        for node in moved:
-            node.settings.update(other.settings())
-        site.spawn()
+    with SeaweedFS() as new:
+        copy_store(s3, new)
+        for number in (1, 2):
+            site.nodes[number].settings.update(new.settings())
+        site.start(1, 2).start(3).await_line(OTHER_COPY)
+        assert not site.cluster.logged(LACKS_CUT)
 
-        # The side that does not write the cuts stops, and either side can write them.
-        def one_side_has_stopped():
-            return not forgotten.running or not any(node.running for node in moved)
-
-        wait_until(one_side_has_stopped, "the nodes of one endpoint to stop", 180)
-        for node in site.nodes.values():
-            assert node.running or re.search("still write to|is a stale copy", node.log_tail())
+        # The claims of stopped brokers do not count.
+        site.kill()
+        site.nodes[3].settings.update(new.settings())
+        site.start()
+        eventually(lambda: not site.command("cut").returncode, "a cut")
         site.kill()
 
 

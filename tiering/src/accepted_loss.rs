@@ -66,6 +66,14 @@ impl AcceptedLoss<'_> {
         Ok(consent.and_then(|consent| consent.cut(self.now_ms())))
     }
 
+    /// Returns `true` if the loss of this cut is or was accepted. With cuts off, no later one follows.
+    pub async fn covers(self, lost: u64) -> Result<bool, TieringError> {
+        Ok(matches!(
+            self.read().await?,
+            Some(Consent::Given { cut } | Consent::Used { cut, .. }) if cut == lost
+        ))
+    }
+
     /// Starts the day without an operator's object, unless a broker has withheld the consent.
     pub async fn assume(self, cut: u64) -> Result<(), TieringError> {
         self.0.bucket().put_new(&self.key(), self.used(cut)).await?;

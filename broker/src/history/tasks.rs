@@ -11,6 +11,7 @@ use strandline_metadata::{
     BrokerDefaultsRecord, HISTORY_LEVEL, Image, METADATA_VERSION, REWIND_LEVEL,
 };
 use strandline_node::exported_image::own_retention;
+use strandline_node::location;
 use strandline_telemetry::data_log;
 use strandline_types::{BrokerId, Offset, Retention};
 
@@ -111,9 +112,11 @@ async fn compare_defaults(broker: &Broker) {
     loop {
         let image = Arc::clone(&images.borrow_and_update());
         let broker_id = broker.node_id;
-        let defaults = registered_settings(&broker.config.get());
-        // The level may have been raised after the registration.
+        let mut defaults = registered_settings(&broker.config.get());
         let registered = image.cluster().broker(broker_id);
+        let entries = registered.iter().flat_map(|own| &own.defaults);
+        defaults.extend(entries.filter(|entry| location::is_claim(entry)).cloned());
+        // The level may have been raised after the registration.
         let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
             && registered.is_some_and(|registration| {
                 registration.epoch == broker.broker_epoch && registration.defaults != defaults

@@ -1,8 +1,10 @@
 //! Checks that the bucket works and belongs to this cluster before the cold tier uses it.
 //!
-//! Startup fails if the check finds a problem. If the store is only unreachable, the broker serves
-//! its local records and checks again later. Until then the tier is locked, so nothing is uploaded
-//! and no leader deletes a local copy.
+//! Startup fails if the check finds a problem. If the store is only unreachable, or the cluster seems
+//! to have left it, the broker serves its local records and checks again later. Until then the tier
+//! is locked, so nothing is uploaded and no leader deletes a local copy.
+
+mod location_claims;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use strandline_bucket::StoreKind;
 use strandline_config::BrokerConfig;
 use strandline_env::random_uuid;
 use strandline_hosting::disks::completeness;
-use strandline_metadata::Metadata;
+use strandline_metadata::{KnownCut, Metadata};
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
@@ -21,7 +23,7 @@ use crate::broker::Broker;
 use crate::export;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
-use crate::server::shared_location::{self, Silence};
+use crate::server::shared_location::Silence;
 use crate::server::split_brain::SplitBrainCheck;
 use crate::server::{older_metadata, stale_bucket};
 
@@ -42,6 +44,8 @@ pub(super) struct CheckedBucket {
     pub(super) last_run: Option<LastRun>,
     /// Whether the node must wait to be sure that it has no twin.
     pub(super) may_be_copy: bool,
+    /// The recorded cut, if the location is known to have it.
+    cut: Option<KnownCut>,
 }
 
 /// Checks the bucket. Returns `None` if there is no cold tier or its store is unreachable.
@@ -99,22 +103,29 @@ pub(super) async fn check_at_start<'t>(
     }
 }
 
-/// Probes the store, then reads the bucket's identity and its record of this broker's last run.
+/// Probes the store unless it is stale, then reads the bucket's identity and its record of this broker's last run.
 async fn check(split_brain: &SplitBrainCheck<'_>) -> Result<CheckedBucket, ServerError> {
     let tier = split_brain.tier;
     let url = &split_brain.config.store_url;
-    let probed = tier.bucket().probe().await;
-    probed.map_err(|source| ServerError::Bucket {
+    let unusable = |source| ServerError::Bucket {
         url: url.clone(),
         source,
-    })?;
+    };
+    let cut = match stale_bucket::reject_older_copy(split_brain).await {
+        Err(ServerError::Catalogue(RecoveryError::Bucket(source))) => Err(unusable(source)),
+        checked => checked,
+    }?;
+    tier.bucket().probe().await.map_err(unusable)?;
     let identity = identify_bucket(split_brain.metadata, tier, url).await?;
     let last_run = tier.last_run().await?;
-    stale_bucket::note_missing_cuts(split_brain, last_run.is_some()).await?;
+    if cut.is_none() {
+        stale_bucket::note_lost_bucket(split_brain, last_run.is_some()).await?;
+    }
     Ok(CheckedBucket {
         identity,
         last_run,
         may_be_copy: split_brain.is_needed(last_run).await?,
+        cut,
     })
 }
 
@@ -122,8 +133,13 @@ async fn check(split_brain: &SplitBrainCheck<'_>) -> Result<CheckedBucket, Serve
 pub(super) async fn unlock(
     split_brain: &SplitBrainCheck<'_>,
     broker_epoch: i64,
-    has_waited: bool,
+    found: &CheckedBucket,
 ) -> Result<(), ServerError> {
+    // The image is current after the registration, and other brokers may have taken a cut since the check.
+    if split_brain.metadata.image().export().cut != found.cut {
+        stale_bucket::require_cut(split_brain).await?;
+    }
+    location_claims::yield_to_others(split_brain).await?;
     split_brain
         .tier
         .note_run(LastRun {
@@ -131,12 +147,13 @@ pub(super) async fn unlock(
             has_ended: false,
         })
         .await?;
-    split_brain.settle(broker_epoch, has_waited).await?;
+    location_claims::claim(split_brain).await?;
+    split_brain.settle(broker_epoch, found.may_be_copy).await?;
     split_brain.tier.set_locked(false);
     Ok(())
 }
 
-/// Runs a startup step that needs the store. Returns `None` if the store is unreachable.
+/// Runs a startup step that needs the store. Returns `None` if the store is unreachable, or may be stale.
 pub(super) async fn if_reachable<T>(
     tier: &RemoteTier,
     url: &str,
@@ -144,11 +161,15 @@ pub(super) async fn if_reachable<T>(
     step: impl Future<Output = Result<T, ServerError>>,
 ) -> Result<Option<T>, ServerError> {
     let bucket = tier.bucket();
-    if bucket.kind() == StoreKind::LocalDirectory {
-        return step.await.map(Some);
-    }
-    let error = match bucket.clock().timeout(wait, step).await {
-        Ok(Err(error)) if is_outage(&error) => cause(&error),
+    let is_remote = bucket.kind() != StoreKind::LocalDirectory;
+    let result = match is_remote {
+        true => bucket.clock().timeout(wait, step).await,
+        false => Ok(step.await),
+    };
+    let error = match result {
+        // `check_later` logs these.
+        Ok(Err(ServerError::LacksCut { .. } | ServerError::OtherLocation(_))) => return Ok(None),
+        Ok(Err(error)) if is_remote && is_outage(&error) => cause(&error),
         Ok(result) => return result.map(Some),
         Err(_) => format!("no response within {wait:?}"),
     };
@@ -159,7 +180,7 @@ pub(super) async fn if_reachable<T>(
     Ok(None)
 }
 
-/// Retries the bucket check if the store was unreachable at startup. Returns only if the broker
+/// Retries the bucket check if it has not passed at startup. Returns only if the broker
 /// must stop.
 pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let lines = Throttle::new(REPEATED_LINE_INTERVAL_MS);
@@ -189,7 +210,7 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
             }
         }
     }
-    shared_location::watch_first_cuts(broker).await
+    std::future::pending().await
 }
 
 async fn try_unlock(
@@ -212,11 +233,13 @@ async fn try_unlock(
         tier,
         previous_epoch: recorded.or(broker.previous_epoch),
     };
+    let found = check(&split_brain).await?;
     let CheckedBucket {
-        identity,
+        ref identity,
         last_run,
         may_be_copy,
-    } = check(&split_brain).await?;
+        ..
+    } = found;
     Gate::new(Arc::clone(&config), &broker.clock)
         .admit_formed(metadata, false)
         .await?;
@@ -227,7 +250,7 @@ async fn try_unlock(
     let used = broker.metadata.use_bucket(
         broker.node_id,
         identity.id,
-        identity.originals,
+        identity.originals.clone(),
         url.to_owned(),
     );
     used.await?;
@@ -250,7 +273,7 @@ async fn try_unlock(
     {
         return Err(ServerError::RolledBack);
     }
-    unlock(&split_brain, broker.broker_epoch, may_be_copy).await
+    unlock(&split_brain, broker.broker_epoch, &found).await
 }
 
 fn is_outage(error: &ServerError) -> bool {

@@ -177,6 +177,16 @@ pub(crate) enum ServerError {
          works, stop all brokers first"
     )]
     BucketInUse { url: String, known: String },
+    #[error(
+        "{url} lacks the cluster's newest cut, so it is a stale copy, or the bucket has moved: give all nodes the same account and \
+         endpoint, or copy the newer objects back. If they are permanently lost, write the text '{cut}' to the object '{key}': \
+         consumers then skip the missing records"
+    )]
+    LacksCut { url: String, cut: u64, key: String },
+    #[error(
+        "broker {0} writes to another copy of the bucket: give all nodes the same strandline.store.url, account and endpoint"
+    )]
+    OtherLocation(BrokerId),
     #[error("the object '{key}' is damaged: restore it, or replace its first id with {id}")]
     DamagedBucketId { id: uuid::Uuid, key: String },
     #[error("the controller rejected this broker")]

@@ -106,7 +106,7 @@ pub(super) async fn begin_run(
             tier,
             previous_epoch: registered,
         };
-        let unlock = bucket_check::unlock(&split_brain, broker_epoch, found.may_be_copy);
+        let unlock = bucket_check::unlock(&split_brain, broker_epoch, found);
         if_reachable(tier, url, bucket_check::START_WAIT, unlock).await?;
     }
     let run = Run {

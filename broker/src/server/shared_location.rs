@@ -4,7 +4,6 @@
 //! of the other brokers, unless a replication has carried it there.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,7 +14,6 @@ use strandline_node::bucket_options;
 use strandline_recovery::Catalogue;
 use strandline_types::{BrokerId, millis_or_zero};
 
-use crate::broker::Broker;
 use crate::server::error::ServerError;
 use crate::server::split_brain::SplitBrainCheck;
 
@@ -24,9 +22,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MARGIN: Duration = Duration::from_secs(10);
 /// Two heartbeats fit into this time by default.
 const USUAL_WAIT: Duration = Duration::from_secs(75);
-/// The number of successive cuts that a location must lack. One may have been damaged or deleted.
-const MISSED_CUTS: u32 = 2;
-const CUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Where the bucket was before the node's settings changed.
 #[derive(Debug, Clone, Copy)]
@@ -34,8 +29,6 @@ pub(super) enum Former<'a> {
     Url(&'a str),
     /// The same URL in another account or at another endpoint, which the node can no longer open.
     Endpoint,
-    /// The node's settings are unchanged, but those of the other brokers may not be.
-    Unknown,
 }
 
 impl fmt::Display for Former<'_> {
@@ -43,7 +36,6 @@ impl fmt::Display for Former<'_> {
         f.write_str(match self {
             Self::Url(url) => url,
             Self::Endpoint => "this URL in the former account or at the former endpoint",
-            Self::Unknown => "this URL in another account or at another endpoint",
         })
     }
 }
@@ -84,7 +76,7 @@ pub(super) async fn check(
             .await
             .ok()
             .flatten(),
-        Former::Endpoint | Former::Unknown => None,
+        Former::Endpoint => None,
     };
     let first = node.metadata.image().export().heartbeat;
     // The brokers of a stopped cluster stay registered for a session.
@@ -122,39 +114,6 @@ pub(super) async fn check(
             });
         }
         clock.sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Returns an error if the cluster's next cuts do not appear in this broker's location, and otherwise never returns.
-///
-/// Brokers that start together cannot see each other's writes before they run, so one of them may
-/// have missed a move of the bucket.
-pub(super) async fn watch_first_cuts(broker: &Broker) -> ServerError {
-    let config = broker.config.get();
-    let has_cuts = config.is_in_cluster() && config.strandline.recovery_interval_ms > 0;
-    let Some(tier) = broker.replicas.tier().filter(|_| has_cuts) else {
-        return std::future::pending().await;
-    };
-    let catalogue = Catalogue::new(Arc::clone(tier.bucket()), broker.metadata.cluster_id());
-    let mut checked = broker.metadata.image().export().cut;
-    let mut missed = 0;
-    while missed < MISSED_CUTS {
-        broker.clock.tick(CUT_POLL_INTERVAL).await;
-        let newest = broker.metadata.image().export().cut;
-        let Some(cut) = newest.filter(|_| newest != checked) else {
-            continue;
-        };
-        checked = newest;
-        match catalogue.has_reached(cut.number, cut.taken_ms).await {
-            Ok(true) => return std::future::pending().await,
-            Ok(false) => missed += 1,
-            // An outage proves nothing.
-            Err(_) => {}
-        }
-    }
-    ServerError::BucketInUse {
-        url: config.store_url.clone(),
-        known: Former::Unknown.to_string(),
     }
 }
 

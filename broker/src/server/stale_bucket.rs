@@ -1,18 +1,79 @@
-//! Refuses a changed `strandline.store.url`, account or endpoint unless its location has all that the cluster has written. Rules: H-6, H-14.
+//! Keeps a starting node from using a location that lacks what the cluster has written. Rules: H-6, H-14.
 //!
-//! A copy that the cloud's own tool has made keeps the bucket's id. So the check compares the location with the
-//! newest cut that the metadata knows. At the same URL and endpoint, only the affected partitions stop.
+//! A copy that the cloud's own tool has made keeps the bucket's id, and so does the original after a move. So the
+//! checks compare the location with the newest cut that the metadata knows. A node with a changed
+//! `strandline.store.url`, account or endpoint refuses a stale location. Any other serves, and waits for the cut.
 
-use std::sync::Arc;
-
-use strandline_metadata::{HEARTBEAT_LEVEL, KnownCut, METADATA_VERSION};
+use strandline_metadata::{HEARTBEAT_LEVEL, Image, KnownCut, METADATA_VERSION};
 use strandline_node::location;
-use strandline_recovery::{Catalogue, find_short_chain};
+use strandline_recovery::{BrokerRun, Catalogue, RecoveryError, find_short_chain};
 use strandline_tiering::AcceptedLoss;
 
 use crate::server::error::{ServerError, StaleBucket};
 use crate::server::shared_location::{self, Former, Others, Silence};
 use crate::server::split_brain::SplitBrainCheck;
+
+/// Fails unless the location has the recorded cut or a newer one, or may continue without it. Returns
+/// that cut. Writes nothing.
+pub(super) async fn require_cut(
+    node: &SplitBrainCheck<'_>,
+) -> Result<Option<KnownCut>, ServerError> {
+    let image = node.metadata.image();
+    let Some(cut) = image.export().cut else {
+        return Ok(None);
+    };
+    let catalogue = node.catalogue();
+    let consent = AcceptedLoss(node.tier);
+    if catalogue.has_reached(cut.number, cut.taken_ms).await?
+        || consent.covers(cut.number).await?
+        // A cluster without topics may begin in a new bucket.
+        || image.topics().is_empty() && catalogue.numbers().await?.is_empty()
+    {
+        return Ok(Some(cut));
+    }
+    Err(match former(node, &image) {
+        Some(former) => stale(node, former, cut.number, lacks(cut)),
+        None => ServerError::LacksCut {
+            url: node.config.store_url.clone(),
+            cut: cut.number,
+            key: consent.key(),
+        },
+    })
+}
+
+/// Like [`require_cut`], but leaves an empty or foreign bucket to the checks that name these causes.
+pub(super) async fn reject_older_copy(
+    node: &SplitBrainCheck<'_>,
+) -> Result<Option<KnownCut>, ServerError> {
+    let checked = require_cut(node).await;
+    let is_stale = matches!(
+        checked,
+        Err(ServerError::StaleBucket(_) | ServerError::LacksCut { .. })
+    );
+    if is_stale && !has_held_cluster(node).await? {
+        return Ok(None);
+    }
+    checked
+}
+
+/// Returns `true` if the location has the cluster's id, and no operator has written that into an empty bucket.
+async fn has_held_cluster(node: &SplitBrainCheck<'_>) -> Result<bool, ServerError> {
+    let known = node.metadata.image().bucket().map(|known| known.id);
+    let ids = node.tier.find_identity().await?.zip(known);
+    if !ids.is_some_and(|(found, id)| found.id == id || found.originals.contains(&id)) {
+        return Ok(false);
+    }
+    let catalogue = node.catalogue();
+    if !catalogue.numbers().await?.is_empty() {
+        return Ok(true);
+    }
+    // A cluster that has moved before its first cut has left only runs, which are newer than its id.
+    let id = node.tier.bucket().head(&node.tier.identity_key()).await;
+    let id_ms = id.map_err(RecoveryError::from)?.last_modified_ms;
+    let runs = recorded_runs(node, &catalogue).await?;
+    Ok(runs.iter().any(|run| run.modified_ms > id_ms)
+        || !catalogue.discover().await?.partitions.is_empty())
+}
 
 /// Fails if the node's URL differs from the cluster's, or its endpoint from that of its last run, and its location
 /// is stale or would become so.
@@ -21,19 +82,8 @@ pub(super) async fn check_changed_url(
     silence: Silence,
 ) -> Result<(), ServerError> {
     let image = node.metadata.image();
-    if let Some(known) = image.bucket().filter(|_| !image.topics().is_empty()) {
-        if known.url != node.config.store_url {
-            check_new_location(node, Former::Url(&known.url), silence).await?;
-        } else if has_other_endpoint(node) {
-            check_new_location(node, Former::Endpoint, silence).await?;
-        } else if let Some(cut) = image.export().cut.filter(|_| node.config.is_in_cluster()) {
-            // The other brokers may have moved to another endpoint without this one.
-            let catalogue =
-                Catalogue::new(Arc::clone(node.tier.bucket()), node.metadata.cluster_id());
-            if catalogue.newest_from(cut.number).await?.is_none() {
-                shared_location::check(node, &catalogue, Former::Unknown, Silence::Accept).await?;
-            }
-        }
+    if let Some(former) = former(node, &image) {
+        check_new_location(node, former, silence).await?;
     }
     if let Some(endpoint) = node.tier.bucket().endpoint()
         && let Err(error) = location::settle_endpoint(node.config, endpoint)
@@ -43,9 +93,14 @@ pub(super) async fn check_changed_url(
     Ok(())
 }
 
-fn has_other_endpoint(node: &SplitBrainCheck<'_>) -> bool {
-    let endpoint = node.tier.bucket().endpoint();
-    endpoint.is_some_and(|endpoint| location::has_other_endpoint(node.config, endpoint))
+/// Returns where the cluster's topics were, if the node's settings name another location.
+fn former<'i>(node: &SplitBrainCheck<'_>, image: &'i Image) -> Option<Former<'i>> {
+    let known = image.bucket().filter(|_| !image.topics().is_empty())?;
+    if known.url != node.config.store_url {
+        return Some(Former::Url(&known.url));
+    }
+    let endpoint = node.tier.bucket().endpoint()?;
+    location::has_other_endpoint(node.config, endpoint).then_some(Former::Endpoint)
 }
 
 async fn check_new_location(
@@ -54,13 +109,12 @@ async fn check_new_location(
     silence: Silence,
 ) -> Result<(), ServerError> {
     let image = node.metadata.image();
-    let catalogue = Catalogue::new(Arc::clone(node.tier.bucket()), node.metadata.cluster_id());
-    let lacks_cut = |cut: KnownCut| format!("it lacks cut {}", cut.number);
+    let catalogue = node.catalogue();
     let mut is_accepted = false;
     if let Some(cut) = image.export().cut
         && !catalogue.has_reached(cut.number, cut.taken_ms).await?
     {
-        require_consent(node, former, cut.number, lacks_cut(cut)).await?;
+        require_consent(node, former, cut.number, lacks(cut)).await?;
         is_accepted = true;
     }
     let silence = if is_accepted {
@@ -76,7 +130,7 @@ async fn check_new_location(
     if let Some(cut) = newest.filter(|_| newest != image.export().cut)
         && !catalogue.has_reached(cut.number, cut.taken_ms).await?
     {
-        return require_consent(node, former, cut.number, lacks_cut(cut)).await;
+        return require_consent(node, former, cut.number, lacks(cut)).await;
     }
     // A tool that copies a live bucket reaches the cuts last.
     if !is_accepted
@@ -100,17 +154,25 @@ async fn require_consent(
         tracing::warn!(%url, why, "continuing on a stale bucket, whose loss an operator has accepted: consumers will skip the missing records");
         return Ok(());
     }
-    Err(ServerError::StaleBucket(Box::new(StaleBucket {
-        url: url.clone(),
+    Err(stale(node, former, cut, why))
+}
+
+fn stale(node: &SplitBrainCheck<'_>, former: Former<'_>, cut: u64, why: String) -> ServerError {
+    ServerError::StaleBucket(Box::new(StaleBucket {
+        url: node.config.store_url.clone(),
         known: former.to_string(),
         why,
         cut,
-        key: consent.key(),
-    })))
+        key: AcceptedLoss(node.tier).key(),
+    }))
 }
 
-/// Decides what a location without the newest cut means, if the node starts on it at all.
-pub(super) async fn note_missing_cuts(
+fn lacks(cut: KnownCut) -> String {
+    format!("it lacks cut {}", cut.number)
+}
+
+/// Records the consent to the loss of a whole bucket, which an operator gives by writing its id.
+pub(super) async fn note_lost_bucket(
     node: &SplitBrainCheck<'_>,
     has_run: bool,
 ) -> Result<(), ServerError> {
@@ -124,36 +186,26 @@ pub(super) async fn note_missing_cuts(
     let expects_cuts = cut > 0
         || image.features().level(METADATA_VERSION) < HEARTBEAT_LEVEL
             && node.config.strandline.recovery_interval_ms > 0;
-    let catalogue = Catalogue::new(Arc::clone(node.tier.bucket()), node.metadata.cluster_id());
-    if has_run && !expects_cuts || catalogue.newest_from(cut).await?.is_some() {
-        return Ok(());
-    }
-    let consent = AcceptedLoss(node.tier);
-    // An operator accepts the loss of a whole bucket by writing its id. A copy, even an unfinished one, has partitions.
-    if catalogue.numbers().await?.is_empty()
-        && (is_same_url && expects_cuts || !has_run)
-        && (cut > 0 || !has_recorded_runs(node, &catalogue).await?)
+    let catalogue = node.catalogue();
+    // A copy, even an unfinished one, has partitions. Before the first cut, only the runs tell the
+    // bucket of a young cluster from a lost one.
+    if (is_same_url && expects_cuts || !has_run)
+        && catalogue.newest_from(cut).await?.is_none()
+        && catalogue.numbers().await?.is_empty()
+        && (cut > 0 || recorded_runs(node, &catalogue).await?.is_empty())
         && catalogue.discover().await?.partitions.is_empty()
     {
-        consent.assume(cut).await?;
-    }
-    if is_same_url && cut > 0 && consent.withhold().await? {
-        tracing::warn!(
-            cut,
-            key = consent.key(),
-            "the bucket lacks the cluster's newest cut, and may be a stale copy: partitions that miss tiered records stop their uploads. Copy the newer objects back and delete this key, or write the cut's number to it to accept the loss"
-        );
+        AcceptedLoss(node.tier).assume(cut).await?;
     }
     Ok(())
 }
 
-/// Before the first cut, only these records tell the bucket of a young cluster from a lost one.
-async fn has_recorded_runs(
+async fn recorded_runs(
     node: &SplitBrainCheck<'_>,
     catalogue: &Catalogue,
-) -> Result<bool, ServerError> {
+) -> Result<Vec<BrokerRun>, ServerError> {
     let image = node.metadata.image();
     let brokers = image.cluster().brokers();
     let keys = brokers.map(|broker| node.tier.last_run_key_of(broker.id));
-    Ok(!catalogue.runs(keys.collect()).await?.is_empty())
+    Ok(catalogue.runs(keys.collect()).await?)
 }

@@ -15,6 +15,7 @@ const PLACE: &str = "last-place";
 const TWIN: &str = "live-twin";
 /// Holds a hash of the endpoint at which the node has last accepted the bucket.
 const ENDPOINT: &str = "last-endpoint";
+const CLAIM_PREFIX: &str = "store.location.";
 /// No place is written like this.
 const RECOVERED: &str = "recovered";
 
@@ -63,6 +64,19 @@ pub fn settle_endpoint(config: &BrokerConfig, endpoint: &str) -> io::Result<()> 
         Ok(recorded) if recorded == hash => Ok(()),
         _ => write(config, ENDPOINT, &hash),
     }
+}
+
+/// Returns the entry with which a broker tells the others that it writes to this URL and endpoint.
+///
+/// It is one of the broker's registered defaults. The name has the hash, because brokers warn about different values.
+pub fn claim(url: &str, endpoint: &str) -> (String, String) {
+    let hash = hash_of(&format!("{url} {endpoint}"));
+    (format!("{CLAIM_PREFIX}{hash}"), "true".to_owned())
+}
+
+/// Returns `true` if a registered default is a [`claim`].
+pub fn is_claim((name, _): &(String, String)) -> bool {
+    name.starts_with(CLAIM_PREFIX)
 }
 
 /// An endpoint may contain a password, so the file has only its hash.

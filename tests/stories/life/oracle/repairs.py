@@ -112,7 +112,7 @@ REPAIRS = (
     repair("stray directories", f"{ALL_COPIES}|{DISK_DAMAGE}|{POWER_CUT}", "that end in -stray"),
     repair("removed empty strays", f"{ALL_COPIES}|{DISK_DAMAGE}|{POWER_CUT}", "removing stray directories"),
     repair("rewritten bucket id", "expired_bucket_id|missing_object:other", "the bucket's id was missing"),
-    repair("stale bucket", OBJECT_DAMAGE, "may be a stale copy", "continuing on a stale bucket"),
+    repair("stale bucket", OBJECT_DAMAGE, "lacks the cluster's newest cut", "continuing on a stale bucket"),
     repair("kept cut", f"{ALL_COPIES}|{OBJECT_DAMAGE}", "so that cut is kept"),
     repair("raised epochs", f"{OLD_METADATA}|{REBUILD}", "the metadata is older than the"),
     repair("replaced metadata", f"{OLD_METADATA}|{REBUILD}", "moves its log aside", "was recovered on another node"),
