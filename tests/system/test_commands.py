@@ -375,9 +375,12 @@ def a_hanging_transaction_is_found_and_aborted(site):
 
 
 def a_change_names_its_cluster_and_its_units(site):
-    said = site.warnings("topics create units --set retention.ms=6m --set retention.bytes=2GB")
+    said = site.warnings("topics create units --set retention.ms=6min --set retention.bytes=2GB")
     assert all(it in said for it in (site.result("cluster")["cluster_id"], site.bootstrap, "6 minutes", "2000000000 bytes")), said
-    assert "90 milliseconds" in site.warnings("configs set --topic units retention.ms=90")
+    assert "90 milliseconds" in site.warnings("configs set --topic units retention.ms=90ms")
+    (site.folder / "days").write_text("90\n")
+    for unclear in ("retention.ms=6m", "retention.ms=90", f"--from-file retention.ms={site.folder}/days"):
+        assert "unit" in site.error(f"configs set --topic units {unclear}", code=2).replace("units", "")
     assert "2024-01-01 00:00:00 UTC" in site.warnings(f"groups reset units --topic units --to @{NEW_YEAR_MS // 1000}")
     assert "looks like a time" in site.error(f"groups reset units --to {NEW_YEAR_MS}")
     assert site.warnings("topics list") == ""

@@ -236,7 +236,8 @@ def test_bad_and_large_requests_are_refused_with_their_cause(operate):
     assert api.refusal("POST topics", {"name": "t"}).startswith("409")
     assert api.refusal("POST topics", {"name": "v"}, dry_run=True).startswith("400")
     assert api.refusal("POST topics", {"name": "x" * (2 << 20)}).startswith("413")
-    assert "retention.ms" in api.refusal("PATCH topics/t/settings", {"settings": {"retention.ms": "long"}})
+    for unclear in ("long", "6m", "90"):
+        assert "retention.ms" in api.refusal("PATCH topics/t/settings", {"settings": {"retention.ms": unclear}})
     with contextlib.ExitStack() as stack:
         assert [stack.enter_context(api.open("topics/t/tail")).status for _ in range(5)] == [200] * 4 + [429]
     eventually(lambda: api.messages("t") == [], "the cancelled scans to end")

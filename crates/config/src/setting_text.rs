@@ -1,9 +1,14 @@
 //! Converts between Kafka's values of settings and values with units, such as `90d`.
 
+use crate::broker::names::setting_of;
 use crate::data_removal::Direction;
 use crate::def::Setting;
+use crate::group::group_settings;
+use crate::topic::topic_setting;
 use crate::units::{SIZES, TIMES, duration_ms, rate_bytes, size_bytes, spell_duration, spell_size};
 use crate::value::ConfigType;
+
+const CLEAR_UNIT: &str = "a duration with a clear unit, because a short one removes data and m means minutes: write min for minutes, months, or d for days";
 
 /// Splits `NAME=VALUE`.
 pub fn split(text: &str) -> Result<(String, String), String> {
@@ -12,25 +17,50 @@ pub fn split(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Splits `NAME=VALUE`, and converts a duration to ms and a size to bytes.
+/// Splits `NAME=VALUE`, and converts the value as [`parse_value`] does.
 pub fn parse(text: &str) -> Result<(String, String), String> {
     let (name, value) = split(text)?;
-    let number = if value.parse::<i64>().is_ok() {
-        return Ok((name, value));
+    let value = parse_value(&name, &value)?;
+    Ok((name, value))
+}
+
+/// Converts a duration to ms and a size to bytes. Refuses a value that would remove data if the user
+/// has meant another unit. The error continues a sentence that starts with the name.
+pub fn parse_value(name: &str, value: &str) -> Result<String, String> {
+    let number = if let Ok(number) = value.parse::<i64>() {
+        if needs_unit(name, number) {
+            return Err(format!(
+                "needs a unit, because a bare {number} means milliseconds and would remove data at once: write {number}d for days, or {number}ms"
+            ));
+        }
+        return Ok(value.to_owned());
     } else if name.ends_with("retention.ms") && value == "forever" {
         -1
     } else if name.ends_with(".ms") {
-        duration_ms(&value).map_err(|why| format!("must be ms or a duration such as 90d: {why}"))?
+        let ms = duration_ms(value)
+            .map_err(|why| format!("must be ms or a duration such as 90d: {why}"))?;
+        if has_unclear_unit(name, value) {
+            return Err(format!("must be {CLEAR_UNIT}"));
+        }
+        ms
     } else if name.ends_with(".bytes") {
-        size_bytes(&value)?
-    } else if is_byte_rate(&name)
-        && let Ok(bytes) = rate_bytes(&value)
+        size_bytes(value)?
+    } else if is_byte_rate(name)
+        && let Ok(bytes) = rate_bytes(value)
     {
         bytes
     } else {
-        return Ok((name, value));
+        return Ok(value.to_owned());
     };
-    Ok((name, number.to_string()))
+    Ok(number.to_string())
+}
+
+/// Returns Kafka's value in a form that [`parse_value`] accepts. It adds a unit only if that needs one.
+pub fn as_input(name: &str, value: &str) -> String {
+    match value.trim().parse() {
+        Ok(ms) if needs_unit(name, ms) => format!("{ms}ms"),
+        _ => value.to_owned(),
+    }
 }
 
 /// Converts a number with a unit to the setting's own unit. Other values stay as they are.
@@ -49,11 +79,10 @@ pub(crate) fn without_unit(setting: &Setting, text: &str) -> Result<String, Stri
         }
         _ => return Err(allowed),
     };
-    let number = parse(&format!("{name}={}", text.trim())).map(|pair| pair.1);
-    match number {
-        Ok(_) if has_bare_m(text) && removes_data_if_lower(setting) => Err(
-            "a duration with a clear unit, because a short one removes data and m means minutes: write min for minutes, months, or d for days".to_owned(),
-        ),
+    match parse_value(name, text.trim()) {
+        Err(_) if name.ends_with(".ms") && has_unclear_unit(name, text) => {
+            Err(CLEAR_UNIT.to_owned())
+        }
         Ok(number) if number.parse::<i64>().is_ok() => setting.parse(&number).map(|_| number),
         _ => Err(format!("{allowed}, or {example}")),
     }
@@ -62,12 +91,14 @@ pub(crate) fn without_unit(setting: &Setting, text: &str) -> Result<String, Stri
 /// Returns a duration or a size in the largest unit that is exact.
 pub fn with_unit(name: &str, value: &str) -> Option<String> {
     let number = value.parse::<i64>().ok().filter(|number| *number > 0)?;
-    let units: &[_] = match name.rsplit('.').next()? {
-        "ms" => &TIMES,
-        "bytes" => &SIZES,
+    let exact =
+        |units: &[(&'static str, i64)]| units.iter().copied().find(|unit| number % unit.1 == 0);
+    let (unit, factor) = match name.rsplit('.').next()? {
+        // The highest number stands for no limit.
+        "ms" if number < i64::MAX => exact(&TIMES).unwrap_or(("ms", 1)),
+        "bytes" => exact(&SIZES)?,
         _ => return None,
     };
-    let (unit, factor) = units.iter().find(|unit| number % unit.1 == 0)?;
     Some(format!("{}{unit}", number / factor))
 }
 
@@ -86,14 +117,22 @@ pub fn reading(name: &str, value: &str) -> Option<String> {
     Some(format!("{name} is {words}"))
 }
 
-/// Returns `true` if a unit is `m`, which people also write for months.
-fn has_bare_m(text: &str) -> bool {
-    text.split(|c: char| !c.is_alphabetic())
-        .any(|unit| unit == "m")
+/// People also write `m` for months.
+fn has_unclear_unit(name: &str, text: &str) -> bool {
+    let mut units = text.split(|c: char| !c.is_alphabetic());
+    units.any(|unit| unit == "m") && removes_data_if_lower(name)
 }
 
-fn removes_data_if_lower(setting: &Setting) -> bool {
-    let mut removals = setting.data_removal.removals().iter();
+/// Such a retention is almost always a number of days or hours.
+fn needs_unit(name: &str, number: i64) -> bool {
+    (1..1000).contains(&number) && name.ends_with("retention.ms") && removes_data_if_lower(name)
+}
+
+fn removes_data_if_lower(name: &str) -> bool {
+    let of_group = group_settings().find(|setting| setting.name == name);
+    let settings = [topic_setting(name), setting_of(name), of_group];
+    let settings = settings.into_iter().flatten();
+    let mut removals = settings.flat_map(|setting| setting.data_removal.removals());
     removals.any(|removal| removal.direction == Direction::Falls)
 }
 
@@ -145,7 +184,61 @@ mod tests {
         ] {
             assert!(parse(text).is_err(), "{text}");
         }
-        assert_eq!(with_unit("a.ms", "5400000").unwrap(), "90m");
-        assert_eq!(with_unit("a.ms", "1001"), None);
+        assert_eq!(with_unit("a.ms", "5400000").unwrap(), "90min");
+        assert_eq!(with_unit("a.ms", "1001").unwrap(), "1001ms");
+        assert_eq!(with_unit("a.ms", &i64::MAX.to_string()), None);
+        assert_eq!(with_unit("a.bytes", "1001"), None);
+    }
+
+    const RETENTIONS: [&str; 6] = [
+        "retention.ms",
+        "log.retention.ms",
+        "delete.retention.ms",
+        "log.cleaner.delete.retention.ms",
+        "strandline.table.retention.ms",
+        "strandline.table.iceberg.snapshot.retention.ms",
+    ];
+
+    #[test]
+    fn only_a_setting_that_removes_data_refuses_m() {
+        let others = ["min.compaction.lag.ms", "strandline.undo.window.ms"];
+        for name in RETENTIONS.into_iter().chain(others) {
+            for value in ["6m", "6 m", "1h30m", "1m 30s"] {
+                let error = parse_value(name, value).unwrap_err();
+                assert!(error.contains("min for minutes"), "{name}={value}");
+            }
+            assert_eq!(parse_value(name, "1h30min").unwrap(), "5400000");
+            assert_eq!(parse_value(name, "6months").unwrap(), "15780096000");
+        }
+        for name in ["segment.ms", "local.retention.ms", "max.compaction.lag.ms"] {
+            assert_eq!(parse_value(name, "6m").unwrap(), "360000");
+        }
+    }
+
+    #[test]
+    fn a_retention_below_a_second_needs_its_unit() {
+        for name in RETENTIONS {
+            for value in ["1", "+90", "999"] {
+                let error = parse_value(name, value).unwrap_err();
+                assert!(error.contains("needs a unit"), "{name}={value}");
+            }
+            for value in ["-1", "0", "1000"] {
+                assert_eq!(parse_value(name, value).unwrap(), value);
+            }
+        }
+        for name in ["local.retention.ms", "retention.bytes", "segment.ms"] {
+            assert_eq!(parse_value(name, "90").unwrap(), "90");
+        }
+    }
+
+    #[test]
+    fn a_printed_value_can_be_typed_again() {
+        let name = "retention.ms";
+        for ms in [1, 90, 999, 1001, 360_000, 86_400_000, i64::MAX - 1] {
+            let value = ms.to_string();
+            for printed in [with_unit(name, &value).unwrap(), as_input(name, &value)] {
+                assert_eq!(parse_value(name, &printed).unwrap(), value);
+            }
+        }
     }
 }

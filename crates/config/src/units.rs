@@ -13,7 +13,7 @@ pub(super) const SIZES: [(&str, i64); 8] = [
 pub(super) const TIMES: [(&str, i64); 4] = [
     ("d", 86_400_000),
     ("h", 3_600_000),
-    ("m", 60_000),
+    ("min", 60_000),
     ("s", 1000),
 ];
 

@@ -16,7 +16,7 @@ use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
 use strandline_node::call::commands::Import;
 use strandline_node::import_messages::{Command, Promote, Report, Restart, Start, State};
-use strandline_node::text::units::{rate_bytes, spell_size};
+use strandline_node::text::units::{rate_bytes, spell_duration, spell_size};
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
@@ -301,7 +301,13 @@ async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, Ad
         if report.problems.is_empty() {
             report.problems.push(format!(
                 "the source must receive no record for {}",
-                humantime::format_duration(options.quiet_period)
+                spell_duration(
+                    options
+                        .quiet_period
+                        .as_millis()
+                        .try_into()
+                        .unwrap_or(i64::MAX)
+                )
             ));
         }
         let is_due = is_ready && is_quiet && request.ends.is_none();

@@ -54,7 +54,7 @@ pub(super) struct CreateOptions {
     #[arg(long, value_name = "URL")]
     pub(super) bucket: String,
     /// A further setting for all nodes, such as strandline.store.s3.endpoint. May be repeated.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = setting::split)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = further_setting)]
     pub(super) set: Vec<(String, String)>,
     /// The service's environment, with lines such as AWS_ACCESS_KEY_ID=…. Machines with a cloud identity need none.
     #[arg(long, value_name = "FILE")]
@@ -88,6 +88,15 @@ pub(super) struct CertificateOptions {
     /// How long the issued certificates last.
     #[arg(long = "valid-for", value_name = "DURATION", default_value = "365d", value_parser = validity_seconds, conflicts_with = "directory")]
     pub(super) validity_seconds: i64,
+}
+
+/// The nodes' files keep a value as it is typed. They accept any bare number, so only this check can refuse one.
+fn further_setting(text: &str) -> Result<(String, String), String> {
+    let (name, value) = setting::split(text)?;
+    if value.trim().parse::<i64>().is_ok() {
+        setting::parse_value(&name, value.trim())?;
+    }
+    Ok((name, value))
 }
 
 fn validity_seconds(text: &str) -> Result<i64, String> {

@@ -385,6 +385,7 @@ fn the_report_and_the_file_have_only_the_chosen_retention() {
     }
     for (settings, words) in [
         ("log.retention.ms=6m", "min for minutes"),
+        ("log.retention.ms=90", "needs a unit"),
         (
             "log.retention.ms=1d --set log.retention.hours=1",
             "only one",

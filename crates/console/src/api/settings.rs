@@ -125,8 +125,6 @@ async fn predict(call: &Call, topic: &TopicImage, limits: Limits) -> Result<Remo
 }
 
 pub(super) fn without_unit(name: &str, value: &str) -> Result<String> {
-    let parsed = setting::parse(&format!("{name}={}", value.trim()));
-    parsed
-        .map(|setting| setting.1)
+    setting::parse_value(name, value.trim())
         .map_err(|why| ErrorKind::Invalid.with(format!("{name} {why}")))
 }

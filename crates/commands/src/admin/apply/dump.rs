@@ -194,18 +194,18 @@ fn push(list: &mut Value, item: &str) {
 fn values(all: &Described) -> Value {
     Value::from_iter(managed(all).map(|(name, described)| {
         let unit = if name.ends_with("_byte_rate") {
-            "bytes"
+            ".bytes"
         } else {
             name
         };
         let reads_back = |text: &String| {
-            setting::parse(&format!(".{unit}={text}")).is_ok_and(|back| back.1 == described.value)
+            setting::parse_value(unit, text).is_ok_and(|back| back == described.value)
         };
         (
             name,
             setting::with_unit(unit, &described.value)
                 .filter(reads_back)
-                .unwrap_or_else(|| described.value.clone()),
+                .unwrap_or_else(|| setting::as_input(name, &described.value)),
         )
     }))
 }
@@ -276,4 +276,25 @@ fn scalar(text: &str) -> String {
         _ => format!("\\U{:08x}", u32::from(character)),
     });
     format!("\"{}\"", String::from_iter(escaped))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::apply::state::Setting;
+
+    #[test]
+    fn a_dumped_retention_is_accepted_with_the_same_value() {
+        for (stored, read) in [("90", "90"), ("090", "90"), ("360000", "360000")] {
+            let setting = Setting {
+                value: stored.to_owned(),
+                is_own: true,
+                ..Setting::default()
+            };
+            let settings = values(&[("retention.ms".to_owned(), setting)].into());
+            let text = yaml(&json!({"topics": {"t": {"settings": settings}}})).join("\n");
+            let wanted = file::parse(&text).unwrap();
+            assert_eq!(wanted.topics["t"].0.settings["retention.ms"].0, read);
+        }
+    }
 }

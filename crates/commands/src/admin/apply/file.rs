@@ -127,11 +127,11 @@ fn settings(fields: &Map) -> Result<Settings> {
             .map(Node::text)
             .collect::<Result<Vec<_>>>()?
             .join(",");
-        let parsed = setting::parse(&format!("{name}={}", text.trim()));
+        let parsed = setting::parse_value(name, text.trim());
         all.insert(
             name.clone(),
             (
-                parsed.map_err(|why| node.wrong(format!("{name} {why}")))?.1,
+                parsed.map_err(|why| node.wrong(format!("{name} {why}")))?,
                 node.line,
             ),
         );

@@ -1,8 +1,7 @@
 //! Formats the report of an import for people.
 
-use std::time::Duration;
-
 use strandline_node::import_messages::{Report, State, TopicReport};
+use strandline_node::text::units::spell_duration;
 use strandline_node::text::{printable, setting};
 
 use crate::admin::import::left;
@@ -142,7 +141,7 @@ fn remainder(report: &Report) -> String {
         };
         text += &format!(
             ", about {} to go",
-            humantime::format_duration(Duration::from_secs(rounded))
+            spell_duration(rounded.saturating_mul(1000).try_into().unwrap_or(i64::MAX))
         );
     }
     text

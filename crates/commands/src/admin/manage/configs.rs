@@ -113,7 +113,9 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
             } => {
                 let settings = &mut settings.clone();
                 for (name, path) in from_file {
-                    settings.push((name.clone(), read_value(path.as_ref())?));
+                    let value = setting::parse_value(name, &read_value(path.as_ref())?);
+                    let value = value.map_err(|why| AdminError::usage(format!("{name} {why}")))?;
+                    settings.push((name.clone(), value));
                 }
                 note_units(settings);
                 if let Some(group) = &target.group {

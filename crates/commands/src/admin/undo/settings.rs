@@ -3,6 +3,7 @@
 use strandline_client::Router;
 use strandline_client::configs::Resource;
 use strandline_config::{Removal, broker_setting, group_settings, topic_setting};
+use strandline_node::text::setting;
 
 use crate::admin::options::ConnectOptions;
 use crate::admin::undo::call::Call;
@@ -91,6 +92,7 @@ fn advice(connect: &ConnectOptions, resource: Resource<'_>, change: &Change<'_>)
     let name = change.name;
     let command = match change.old {
         Old::Own(value) => {
+            let value = setting::as_input(name, value);
             Some(call("configs set", connect, resource).operand(&format!("{name}={value}")))
         }
         Old::Inherited if change.is_unset => return None,
@@ -140,6 +142,19 @@ mod tests {
             is_certain: true,
         };
         advice(&ConnectOptions::default(), Resource::Topic("t"), &change).unwrap_or_default()
+    }
+
+    #[test]
+    fn the_advised_value_has_the_unit_that_the_command_needs() {
+        let change = Change {
+            name: "retention.ms",
+            old: Old::Own("90"),
+            is_unset: true,
+            effect: None,
+            is_certain: true,
+        };
+        let advice = advice(&ConnectOptions::default(), Resource::Topic("t"), &change);
+        assert!(advice.unwrap().contains("retention.ms=90ms "));
     }
 
     #[test]

@@ -10,16 +10,13 @@ import { Meter, Note } from "../ui/panels";
 import { type Pair, Pairs } from "../ui/Pairs";
 
 export function EditSetting({ topic, setting, onClose }: { topic: string; setting: Setting; onClose: () => void }) {
-  const initial = setting.display ?? setting.value ?? "";
-  const [value, setValue] = useState(initial);
+  const [value, setValue] = useState(setting.display ?? setting.value ?? "");
   const [isDefault, setDefault] = useState(false);
   const [more, setMore] = useState<Pair[]>([]);
   const [checked, setChecked] = useState<{ input: string; effect: SettingsEffect }>();
   const [isAccepted, setAccepted] = useState(false);
 
-  // The displayed form may be rounded.
-  const exact = value === initial ? (setting.value ?? "") : value.trim();
-  const settings = { ...Object.fromEntries(more), [setting.name]: isDefault ? null : exact };
+  const settings = { ...Object.fromEntries(more), [setting.name]: isDefault ? null : value.trim() };
   const input = JSON.stringify(settings);
   const effect = checked?.input === input ? checked.effect : undefined;
   const patch = (change: SettingsChange) => send<SettingsEffect>("PATCH", `${topicPath(topic)}/settings`, change);
