@@ -168,6 +168,22 @@ def transactions_are_passed_only_after_their_end(site):
         assert command.stdout.readline() == b"d\n"
 
 
+def a_recreated_topic_gets_no_old_offset(site):
+    for topic, options in (("alone", "--follow"), ("renewed", "-g renewer")):
+        # One fetch returns all of these records, but a pipe does not hold them.
+        site.fill(topic, MANY)
+        with site.start(f"consume {topic} {options}") as command:
+            assert command.stdout.readline() == lines([0])
+            command.send_signal(signal.SIGSTOP)
+            site.run(f"topics delete {topic}")
+            eventually(lambda topic=topic: site.run(f"topics create {topic}"), "the new topic")
+            site.run(f"produce {topic}", stdin=b"new\n" * (MANY + 1))
+            command.send_signal(signal.SIGCONT)
+            out, errors = command.communicate(timeout=90)
+        assert (command.returncode, b"new" in out, b"created again" in errors) == (1, False, True), errors
+    assert site.run("consume renewed -g renewer") == b"new\n" * (MANY + 1)
+
+
 def a_share_group_is_refused(site):
     site.fill("jobs", 1)
     site.run("groups reset workers --share --topic jobs --to start")
@@ -189,6 +205,7 @@ def test_consume_in_a_group(kind, tmp_path, subtests):
             the_command_joins_a_group_of_either_protocol,
             a_follower_reads_new_partitions,
             transactions_are_passed_only_after_their_end,
+            a_recreated_topic_gets_no_old_offset,
             a_share_group_is_refused,
         ):
             with subtests.test(step.__name__):

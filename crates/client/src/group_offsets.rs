@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strandline_types::Offset;
+use strandline_types::{Offset, TopicId};
 use strandline_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -15,7 +15,7 @@ use strandline_wire::messages::{
     OffsetFetchRequest,
 };
 
-use crate::client::{Client, To, string};
+use crate::client::{Client, RequestMode, To, string};
 use crate::error::{Result, check, only};
 
 /// The generation of a client that is no member.
@@ -110,17 +110,20 @@ pub async fn commit(
     name: &str,
     new: &ByTopic<Offset>,
 ) -> Result<ByTopic<Result<()>>> {
-    commit_as(client, name, "", NO_GENERATION, new).await
+    commit_as(client, name, "", NO_GENERATION, new, &BTreeMap::new()).await
 }
 
-/// Like [`commit`], for a member of this generation.
+/// Like [`commit`], for a member of this generation. `ids` has all topics or none. The request uses
+/// them if the coordinator can.
 pub(crate) async fn commit_as(
     client: &impl Client,
     name: &str,
     member: &str,
     generation: i32,
     new: &ByTopic<Offset>,
+    ids: &BTreeMap<TopicId, &str>,
 ) -> Result<ByTopic<Result<()>>> {
+    let id_of = BTreeMap::from_iter(ids.iter().map(|(id, topic)| (*topic, id.0)));
     let topics = new.iter().map(|(topic, offsets)| {
         let partitions = offsets.iter().map(|(index, offset)| {
             OffsetCommitRequestPartition::default()
@@ -129,6 +132,7 @@ pub(crate) async fn commit_as(
         });
         OffsetCommitRequestTopic::default()
             .with_name(string(topic).into())
+            .with_topic_id(id_of.get(topic.as_str()).copied().unwrap_or_default())
             .with_partitions(partitions.collect())
     });
     let request = OffsetCommitRequest::default()
@@ -136,9 +140,15 @@ pub(crate) async fn commit_as(
         .with_generation_id_or_member_epoch(generation)
         .with_group_id(string(name).into())
         .with_topics(topics.collect());
-    let topics = client.send(To::Coordinator(name), &request).await?.topics;
-    let results = topics.iter().map(|topic| {
-        let title = format!("group {name} on topic {}", topic.name.as_str());
+    let mode = match ids.is_empty() {
+        true => RequestMode::Plain,
+        false => RequestMode::ById,
+    };
+    let response = Box::pin(client.call(To::Coordinator(name), &request, mode)).await?;
+    let results = response.topics.iter().map(|topic| {
+        let topic_name = ids.get(&TopicId(topic.topic_id)).copied();
+        let topic_name = topic_name.unwrap_or(topic.name.as_str());
+        let title = format!("group {name} on topic {topic_name}");
         let each = topic.partitions.iter();
         let each = each.map(|partition| {
             (
@@ -146,7 +156,7 @@ pub(crate) async fn commit_as(
                 check(&title, partition.error_code, None),
             )
         });
-        (topic.name.to_string(), each.collect())
+        (topic_name.to_owned(), each.collect())
     });
     Ok(results.collect())
 }

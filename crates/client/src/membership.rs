@@ -16,7 +16,8 @@ use strandline_wire::ErrorCode;
 use strandline_wire::messages::join_group_request::JoinGroupRequestProtocol;
 use strandline_wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use strandline_wire::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
+    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
+    SyncGroupRequest,
 };
 
 use crate::assignors::{self, PartitionCounts, Subscriptions};
@@ -24,6 +25,7 @@ use crate::client::{Client, RequestMode, To, string};
 use crate::error::{Error, Result, check_group, worst};
 use crate::group_offsets::{self, ByTopic, NO_GENERATION};
 use crate::router::Router;
+use crate::versions::COMMIT_BY_ID_VERSION;
 
 /// The partitions of a killed member stay blocked for this long.
 const SESSION_TIMEOUT_MS: i32 = 15_000;
@@ -95,25 +97,30 @@ impl<'a> Membership<'a> {
         };
         let standing = self.router.retry(step).await?;
         for (topic, count) in &self.divided {
-            let leaders = self.router.leaders(topic).await;
-            if leaders.is_ok_and(|leaders| leaders.len() > *count) {
-                return Ok(Standing::Outdated);
+            match self.router.leaders(topic).await {
+                Ok(leaders) if leaders.len() > *count => return Ok(Standing::Outdated),
+                // Another member must divide a topic that has replaced a pinned one.
+                Err(error @ Error::Refused(_)) => return Err(error),
+                _ => {}
             }
         }
         Ok(standing)
     }
 
-    /// Commits offsets. The coordinator refuses those of an outdated member.
+    /// Commits offsets. The coordinator refuses those of an outdated member. The offsets of a
+    /// [pinned](Router::pin_topic) topic do not go to a later topic with its name.
     pub async fn commit(&self, offsets: &ByTopic<Offset>) -> Result<Standing> {
-        let Self { router, group, .. } = *self;
         let step = async || {
-            let results =
-                group_offsets::commit_as(router, group, &self.id, self.generation, offsets);
-            standing(worst(
-                results.await?.into_values().flat_map(BTreeMap::into_values),
-            ))
+            let result = self.try_commit(offsets).await;
+            if result.as_ref().is_err_and(Error::is_retriable) {
+                // A deleted topic gets the same error as one that the coordinator does not know yet.
+                for topic in offsets.keys() {
+                    self.router.topic(topic).await?;
+                }
+            }
+            standing(result)
         };
-        router.retry(step).await
+        self.router.retry(step).await
     }
 
     /// Frees the partitions now, instead of at the end of the session.
@@ -135,6 +142,36 @@ impl<'a> Membership<'a> {
 
     fn coordinator(&self) -> To<'a> {
         To::Coordinator(self.group)
+    }
+
+    async fn try_commit(&self, offsets: &ByTopic<Offset>) -> Result<()> {
+        let Self { router, group, .. } = *self;
+        let version =
+            router.version_in::<OffsetCommitRequest>(self.coordinator(), RequestMode::ById);
+        let accepts_ids = version.await? >= COMMIT_BY_ID_VERSION;
+        let names = offsets.keys().map(String::as_str);
+        let mut ids = BTreeMap::from_iter(names.map(|name| (router.pinned_id(name), name)));
+        let is_by_name = !accepts_ids || ids.keys().any(|id| id.is_zero());
+        if is_by_name {
+            ids.clear();
+            self.confirm_topics(offsets).await?;
+        }
+        let results =
+            group_offsets::commit_as(router, group, &self.id, self.generation, offsets, &ids);
+        worst(results.await?.into_values().flat_map(BTreeMap::into_values))?;
+        if is_by_name && let Err(Error::Refused(why)) = self.confirm_topics(offsets).await {
+            return Err(Error::Refused(format!(
+                "{why}. The last commit may have reached the new topic, so first run 'strandline groups reset' for group {group}"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn confirm_topics(&self, offsets: &ByTopic<Offset>) -> Result<()> {
+        for topic in offsets.keys() {
+            self.router.confirm_topic(self.coordinator(), topic).await?;
+        }
+        Ok(())
     }
 
     /// Returns `None` if the coordinator wants another attempt.
@@ -225,6 +262,7 @@ impl<'a> Membership<'a> {
         for topic in BTreeSet::from_iter(members.values().flatten()) {
             let count = match self.router.leaders(topic).await {
                 Ok(leaders) => leaders.len(),
+                Err(error @ Error::Refused(_)) => return Err(error),
                 Err(error) if error.is_retriable() => return Err(error),
                 // Another member may subscribe to a topic that is absent, or hidden from this user.
                 Err(_) => 0,

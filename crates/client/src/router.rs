@@ -13,12 +13,13 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_config::HostPort;
 use strandline_env::Clock;
+use strandline_types::TopicId;
 use strandline_wire::messages::metadata_request::MetadataRequestTopic;
 use strandline_wire::messages::metadata_response::MetadataResponseTopic;
 use strandline_wire::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 
 use crate::client::{Client, Message, RequestMode, Retry, To, string};
-use crate::error::{Error, Result, check_existing, check_group, only};
+use crate::error::{Error, Result, check, check_existing, check_group, only};
 use crate::link::{Link, MAX_SILENCE};
 use crate::routes::Routes;
 use crate::transport::{Sockets, Transport};
@@ -121,9 +122,16 @@ impl<T: Transport> Router<T> {
 
     /// Returns the version in which a request would be sent.
     pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
+        self.version_in::<R>(to, RequestMode::Plain).await
+    }
+
+    pub(crate) async fn version_in<R: Message>(
+        &self,
+        to: To<'_>,
+        mode: RequestMode,
+    ) -> Result<i16> {
         let link = self.find(to).await?;
-        let oldest = self.settings.oldest;
-        versions::choose(R::KEY, RequestMode::Plain, oldest, &link.versions)
+        versions::choose(R::KEY, mode, self.settings.oldest, &link.versions)
     }
 
     /// Reads the brokers, and these topics or all.
@@ -146,6 +154,7 @@ impl<T: Transport> Router<T> {
     pub async fn topic(&self, name: &str) -> Result<MetadataResponseTopic> {
         let mut topic = only(self.metadata(Some(&[name])).await?.topics)?;
         check_existing(&format!("topic {name}"), topic.error_code, None)?;
+        self.check_pin(name, &topic)?;
         if topic.partitions.is_empty() {
             return Err(Error::Unavailable(format!(
                 "topic {name} has no partitions yet"
@@ -155,6 +164,44 @@ impl<T: Transport> Router<T> {
             .partitions
             .sort_unstable_by_key(|partition| partition.partition_index);
         Ok(topic)
+    }
+
+    /// Binds a name to the topic that has it now, because an offset means nothing in a later one.
+    /// Reading the metadata of a later one then fails with [`Error::Refused`].
+    pub async fn pin_topic(&self, name: &str) -> Result<()> {
+        let id = TopicId(self.retry(async || self.topic(name).await).await?.topic_id);
+        self.routes.lock().pinned.insert(name.to_owned(), id);
+        Ok(())
+    }
+
+    /// Returns zero if the topic is not pinned, or the cluster has no topic ids.
+    pub fn pinned_id(&self, name: &str) -> TopicId {
+        let id = self.routes.lock().pinned.get(name).copied();
+        id.unwrap_or(TopicId::ZERO)
+    }
+
+    /// Fails unless this broker still knows the pinned topic under its name. Success after a
+    /// request by name shows that the request has reached the right topic.
+    pub async fn confirm_topic(&self, to: To<'_>, name: &str) -> Result<()> {
+        if self.pinned_id(name).is_zero() {
+            return Ok(());
+        }
+        let response = self.send(to, &metadata_request(Some(&[name]))).await?;
+        let topic = only(response.topics)?;
+        self.check_pin(name, &topic)?;
+        // This broker may learn of a new topic later than others, so an unknown one is retriable.
+        check(&format!("topic {name}"), topic.error_code, None)
+    }
+
+    fn check_pin(&self, name: &str, topic: &MetadataResponseTopic) -> Result<()> {
+        let pinned = self.pinned_id(name);
+        let found = TopicId(topic.topic_id);
+        if pinned.is_zero() || found.is_zero() || found == pinned {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "topic {name} was deleted and created again, so its offsets have started over: run the command again to read the new topic"
+        )))
     }
 
     fn find<'a>(&'a self, to: To<'a>) -> BoxFuture<'a, Result<Arc<Link<T>>>> {

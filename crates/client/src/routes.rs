@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strandline_config::HostPort;
+use strandline_types::TopicId;
 
 /// Adding partitions causes no error, so only the age can reveal it.
 const MAX_AGE: Duration = Duration::from_secs(2);
@@ -19,6 +20,8 @@ pub(crate) struct Routes {
     pub(crate) has_connected: bool,
     /// The leader of each partition by topic, and when it was read.
     leaders: BTreeMap<String, (Arc<[i32]>, Instant)>,
+    /// The id that each pinned topic must keep.
+    pub(crate) pinned: BTreeMap<String, TopicId>,
 }
 
 impl Routes {

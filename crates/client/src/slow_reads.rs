@@ -39,6 +39,8 @@ pub struct PartitionReader<'a, C> {
     pub client: &'a C,
     /// The partition.
     pub place: PartitionRoute<'a>,
+    /// Keeps the fetches from a later topic with this name, if the broker takes ids. It may be zero.
+    pub topic_id: TopicId,
     /// Whether it ends at its first open transaction.
     pub is_committed: bool,
 }
@@ -52,7 +54,7 @@ impl<C: Client> PartitionReader<'_, C> {
         max_bytes: i32,
     ) -> Result<PartitionData> {
         let (topic, index, route) = self.place;
-        let wanted = vec![(topic, TopicId::ZERO, index, route.epoch, offset)];
+        let wanted = vec![(topic, self.topic_id, index, route.epoch, offset)];
         let limits = FetchLimits {
             wait_ms,
             partition_bytes: max_bytes,

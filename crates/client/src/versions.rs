@@ -8,6 +8,9 @@ use strandline_wire::{Api, ServedApi, served};
 use crate::client::RequestMode;
 use crate::error::{Error, Result};
 
+/// The first version of OffsetCommit with topic ids.
+pub(crate) const COMMIT_BY_ID_VERSION: i16 = 10;
+
 /// Returns the oldest version of an API that a user of the client accepts, or `None` if it must not
 /// send that API.
 pub type Oldest = fn(Api) -> Option<i16>;
@@ -21,6 +24,7 @@ pub fn usable(key: i16, mode: RequestMode) -> Result<(&'static ServedApi, RangeI
     let range = match api.api {
         Api::Fetch if mode == RequestMode::ById => api.min..=13,
         Api::DeleteTopics if mode == RequestMode::ById => 6..=6,
+        Api::OffsetCommit if mode == RequestMode::ById => 2..=COMMIT_BY_ID_VERSION,
         Api::Produce | Api::Fetch => api.min..=12,
         Api::Metadata => 4..=12,
         Api::ListOffsets | Api::OffsetCommit => 2..=9,

@@ -15,7 +15,6 @@ use strandline_wire::{Api, Decodable, Encodable, ErrorCode, served, served_apis}
 use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
-use crate::error::check;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -33,6 +32,7 @@ struct World {
     /// Whether the brokers close new connections.
     is_full: bool,
     leaders: Vec<i32>,
+    topic_id: TopicId,
     /// How long a fetch or a creation takes.
     work: Duration,
     /// The port that received each creation. Only the first one succeeds.
@@ -159,7 +159,9 @@ impl World {
             .with_controller_id(1.into())
             .with_brokers(brokers.collect())
             .with_topics(vec![
-                MetadataResponseTopic::default().with_partitions(partitions.collect()),
+                MetadataResponseTopic::default()
+                    .with_topic_id(self.topic_id.0)
+                    .with_partitions(partitions.collect()),
             ])
     }
 }
@@ -310,6 +312,20 @@ async fn added_partitions_appear_without_an_error() {
     assert_eq!(*router.leaders("t").await.unwrap(), [1]);
     sleep(2 * SECOND).await;
     assert_eq!(*router.leaders("t").await.unwrap(), [2, 3]);
+}
+
+//
+#[tokio::test(start_paused = true)]
+async fn a_pinned_topic_is_not_confused_with_a_later_one() {
+    let (router, world) = connect(&[1]);
+    world.lock().topic_id = TopicId::random();
+    router.pin_topic("t").await.unwrap();
+    router.confirm_topic(To::Broker(2), "t").await.unwrap();
+    world.lock().topic_id = TopicId::random();
+    let confirmed = router.confirm_topic(To::Broker(2), "t").await;
+    assert!(matches!(confirmed, Err(Error::Refused(_))));
+    assert!(matches!(router.leaders("t").await, Err(Error::Refused(_))));
+    router.leaders("unpinned").await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

@@ -64,6 +64,7 @@ async fn compare(
     let alone = PartitionReader {
         client: &source.router,
         place: place_of(&routed),
+        topic_id: copy.source_id(node),
         is_committed: true,
     };
     let start = alone.offset_for(EARLIEST).await;

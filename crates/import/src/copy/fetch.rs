@@ -249,6 +249,7 @@ impl Fetch<'_> {
         let alone = PartitionReader {
             client: &self.source.router,
             place: place_of(routed),
+            topic_id: copy.source_id(self.node),
             is_committed: false,
         };
         let reading = |error| explain(error, "READ");

@@ -184,6 +184,7 @@ impl Search<'_> {
         PartitionReader {
             client: &self.source.router,
             place: place_of(routed),
+            topic_id: routed.0.source_id(self.node),
             is_committed,
         }
     }

@@ -10,7 +10,7 @@ use strandline_client::partitions::Route;
 use strandline_hosting::{Appender, Leader, Partition};
 use strandline_metadata::{ChangeImport, TopicImport};
 use strandline_records::Batch;
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::backend::Node;
@@ -226,6 +226,12 @@ impl PartitionCopy {
             .import()
             .filter(|import| !import.is_cancelled)
             .cloned()
+    }
+
+    /// Returns the topic's id at the source, or zero if that is unknown.
+    pub(super) fn source_id(&self, node: &Node) -> TopicId {
+        let import = self.import(node);
+        import.map_or(TopicId::ZERO, |import| import.source_id)
     }
 
     /// Says why this cluster cannot take records now.

@@ -8,7 +8,7 @@ use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records,
 use strandline_env::Clock;
 use strandline_metadata::TopicImport;
 use strandline_node::import_messages::{Report, TopicReport};
-use strandline_types::Offset;
+use strandline_types::{Offset, TopicId};
 
 use crate::copy::batches;
 use crate::copy::producer_ids::ProducerIds;
@@ -109,6 +109,7 @@ async fn read_topic(
     let alone = PartitionReader {
         client: &source.router,
         place: (name, index, *route.ok_or("it has no leader at the source")?),
+        topic_id: TopicId::ZERO,
         is_committed: false,
     };
     let mut sample = (0, 0);

@@ -212,6 +212,9 @@ async fn compare(
     routers @ [source, ours]: [&Router; 2],
     verified: &mut Verified,
 ) -> Result<(), Error> {
+    for router in routers {
+        router.pin_topic(&verified.topic).await?;
+    }
     let source_end = offset(source, verified, LATEST).await?;
     let until = ours.clock().after(CATCH_UP);
     let mut ends = [source_end, offset(ours, verified, LATEST).await?];
@@ -246,6 +249,12 @@ async fn compare(
         comparison.extend(side, ends[side as usize]);
     }
     read(routers, ends, verified, &mut comparison).await?;
+    for router in routers {
+        // The offsets, and an older broker's records, were read by name.
+        router
+            .retry(async || router.topic(&verified.topic).await)
+            .await?;
+    }
     verified.found = comparison.differences();
     verified.problems.extend(verified.found.lines());
     Ok(())
@@ -276,6 +285,7 @@ async fn read(
                     verified.partition,
                     Route { broker, epoch: -1 },
                 ),
+                topic_id: client.pinned_id(&verified.topic),
                 is_committed: true,
             };
             alone

@@ -107,6 +107,7 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
             .transpose()?;
         let mut omissions = Vec::new();
         for topic in &options.topics {
+            router.pin_topic(topic).await?;
             omissions.extend(
                 add_partitions(router, options, topic, options.range().0, &mut fetcher).await?,
             );

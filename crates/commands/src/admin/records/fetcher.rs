@@ -1,5 +1,7 @@
 //! Fetches partitions from their leaders.
 //!
+//! **Consistency**: all records of a pinned topic come from the topic with that id.
+//!
 //! **Retries**: a cursor advances only past records that were printed, so a retry repeats none.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,9 +9,9 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use strandline_client::partitions::{EARLIEST, FetchLimits, Lookup, fetch};
+use strandline_client::partitions::{EARLIEST, FetchLimits, Lookup, Wanted, fetch};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
-use strandline_client::{Client, Error, Router, check, worst};
+use strandline_client::{Client, Error, Router, To, check, worst};
 use strandline_node::cursor::Cursor;
 use strandline_types::{Offset, TopicId};
 use strandline_wire::ErrorCode;
@@ -101,7 +103,6 @@ impl<'a> Fetcher<'a> {
     /// Sends one fetch to each leader of an unfinished partition.
     pub(super) async fn round(&mut self, sink: &mut Sink<'_, 'a>) -> Result<(), Error> {
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
-        let mut topics = BTreeSet::new();
         for (&(topic, index), cursor) in self.cursors.iter().filter(|entry| entry.1.remaining() > 0)
         {
             let leader = self
@@ -113,12 +114,11 @@ impl<'a> Fetcher<'a> {
                 .unwrap_or(-1);
             by_leader.entry(leader).or_default().push((
                 topic,
-                TopicId::ZERO,
+                self.router.pinned_id(topic),
                 index,
                 -1,
                 cursor.next,
             ));
-            topics.insert(topic);
         }
         // An idle leader must not delay a busy one.
         let idle_ms = if self.has_advanced { 0 } else { FIRST_WAIT_MS };
@@ -136,25 +136,17 @@ impl<'a> Fetcher<'a> {
                 partition_bytes: PARTITION_BYTES,
                 max_bytes: RESPONSE_BYTES,
             };
-            fetch(self.router, leader, wanted, limits, self.is_committed)
+            self.fetch(leader, wanted, limits)
         });
         let responses = join_all(calls).await;
         let mut results = Vec::new();
         let waited_for = std::mem::take(&mut self.backlogs);
         self.has_advanced = false;
         for response in responses {
-            let mut all = Vec::new();
-            let response = response.map_err(|error| results.push(Err(error)));
-            for fetched in response.into_iter().flat_map(|response| response.responses) {
-                if let Some(&topic) = topics.get(fetched.topic.as_str()) {
-                    all.extend(
-                        fetched
-                            .partitions
-                            .into_iter()
-                            .map(|partition| ((topic, partition.partition_index), partition)),
-                    );
-                }
-            }
+            let all = response.unwrap_or_else(|error| {
+                results.push(Err(error));
+                Vec::new()
+            });
             let mut slow = all
                 .iter()
                 .filter(|entry| waited_for.contains(&entry.0))
@@ -167,6 +159,35 @@ impl<'a> Fetcher<'a> {
             }
         }
         worst(results)
+    }
+
+    async fn fetch(
+        &self,
+        leader: i32,
+        wanted: Vec<Wanted<'a>>,
+        limits: FetchLimits,
+    ) -> Result<Vec<(PartitionName<'a>, PartitionData)>, Error> {
+        let ids = BTreeMap::from_iter(wanted.iter().map(|&(topic, id, ..)| (topic, id)));
+        let names = BTreeMap::from_iter(ids.iter().map(|(topic, id)| (*id, *topic)));
+        let response = fetch(self.router, leader, wanted, limits, self.is_committed).await?;
+        let mut all = Vec::new();
+        for fetched in response.responses {
+            let id = TopicId(fetched.topic_id);
+            let topic = match id.is_zero() {
+                true => ids
+                    .get_key_value(fetched.topic.as_str())
+                    .map(|(topic, _)| topic),
+                false => names.get(&id),
+            };
+            let Some(&topic) = topic else { continue };
+            if id.is_zero() {
+                // This leader has looked the topic up by its name.
+                self.router.confirm_topic(To::Broker(leader), topic).await?;
+            }
+            let partitions = fetched.partitions.into_iter();
+            all.extend(partitions.map(|data| ((topic, data.partition_index), data)));
+        }
+        Ok(all)
     }
 
     async fn read(
