@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import signal
 import subprocess
 
 import pytest
@@ -170,6 +171,18 @@ def bad_input_stops_at_its_line(site):
         assert all(part in error for part in ("line 502:", cause, "wrote 500 records")), error
     assert "line 1: it lacks the key separator" in site.error("produce strict -k :", stdin=b"a\n")
     assert site.values("strict") == [str(number) for number in range(500)] * len(cases)
+
+
+def a_signal_stores_the_complete_lines_and_names_the_next(site):
+    for number in (signal.SIGINT, signal.SIGTERM):
+        site.run("topics create", topic := number.name)
+        with site.start(f"produce {topic} -k : -Z") as command:
+            os.write(command.stdin.fileno(), b"a:1\n\na:\nb:cut o")
+            eventually(lambda topic=topic: len(site.records(topic)) == 2, "the complete lines")
+            command.send_signal(number)
+            assert command.wait(60) == 1
+            assert b"exactly the lines before line 4 are stored" in command.stderr.read()
+        assert [each["value"] for each in site.records(topic)] == ["1", None]
 
 
 def ranges_allow_for_unordered_timestamps(site):
@@ -578,6 +591,7 @@ def test_commands(kind, tmp_path, subtests):
             json_lines_lose_nothing,
             keys_get_kafkas_partitions,
             bad_input_stops_at_its_line,
+            a_signal_stores_the_complete_lines_and_names_the_next,
             ranges_allow_for_unordered_timestamps,
             only_committed_records_are_printed,
             compaction_leaves_gaps,

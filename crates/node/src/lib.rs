@@ -22,5 +22,5 @@ pub mod text;
 pub use dynamic::dynamic_configs;
 pub use foreign_directories::{ForeignDirectory, check_directories};
 pub use registry::{registry_login, schema_registry};
-pub use signal::stop_signal;
+pub use signal::{stop_or_hangup_signal, stop_signal};
 pub use store::bucket_options;

@@ -1,5 +1,7 @@
 //! The JSON lines that `consume` writes and `produce` reads.
 
+use std::ops::Range;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
@@ -8,9 +10,23 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::json;
 use serde_json::value::RawValue;
 use strandline_records::Record;
-use strandline_schemas::Texts;
+use strandline_schemas::{Frame, Part, Texts};
 
-use crate::text::printable;
+use crate::text::{json_checksum, printable};
+
+/// As seconds, these are the years 1973 to 2286. As ms, they are in early 1970.
+const LIKELY_SECONDS: Range<i64> = 100_000_000..10_000_000_000;
+
+/// What a line asks `produce` to write.
+#[derive(Debug)]
+pub struct Parsed {
+    /// Its offset is 0.
+    pub record: Record,
+    /// The partition, if the line names one.
+    pub partition: Option<i32>,
+    /// Whether the line has decoded data without a checksum, so that an edit would go unnoticed.
+    pub has_unchecked_data: bool,
+}
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
@@ -19,21 +35,36 @@ struct Line {
     partition: Option<i32>,
     offset: Option<i64>,
     timestamp: Option<i64>,
+    /// Confirms a timestamp that looks like seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timestamp_unit: Option<TimestampUnit>,
     key: Option<Data>,
     // The field is required, so that a mistake cannot become a tombstone.
     #[serde(deserialize_with = "Option::deserialize")]
     value: Option<Data>,
     #[serde(default)]
     headers: Vec<Header>,
-    // `produce` ignores these, and sends the original bytes.
+    // `produce` sends the original bytes, so it only checks that the decoded data is unedited.
+    #[serde(default, deserialize_with = "even_null")]
     #[serde(skip_serializing_if = "Option::is_none")]
     key_data: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    key_data_checksum: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     key_error: Option<String>,
+    #[serde(default, deserialize_with = "even_null")]
     #[serde(skip_serializing_if = "Option::is_none")]
     value_data: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    value_data_checksum: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     value_error: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum TimestampUnit {
+    #[serde(rename = "ms")]
+    Milliseconds,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,19 +97,24 @@ pub fn format(
         partition: Some(partition),
         offset: Some(record.offset),
         timestamp: Some(record.timestamp),
+        timestamp_unit: LIKELY_SECONDS
+            .contains(&record.timestamp)
+            .then_some(TimestampUnit::Milliseconds),
         key: record.key.map(Data),
         value: record.value.map(Data),
         headers: headers.collect(),
+        key_data_checksum: key_data.as_deref().map(json_checksum::of),
         key_data,
         key_error,
+        value_data_checksum: value_data.as_deref().map(json_checksum::of),
         value_data,
         value_error,
     };
     serde_json::to_string(&line).map(printable::json)
 }
 
-/// Returns the record, and its partition if the line names one.
-pub fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> {
+/// Parses a line. Refuses one that would be stored differently from what it says.
+pub fn parse(text: &[u8], now_ms: i64) -> Result<Parsed, String> {
     // The parser sees one line, so its own line number would mislead.
     let line: Line = serde_json::from_slice(text).map_err(|error| {
         error
@@ -88,6 +124,11 @@ pub fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> 
     let timestamp = line.timestamp.unwrap_or(now_ms);
     if timestamp < -1 {
         return Err("the timestamp must be ms since 1970, or -1 for none".to_owned());
+    }
+    if LIKELY_SECONDS.contains(&timestamp) && line.timestamp_unit.is_none() {
+        return Err(format!(
+            r#"the timestamp {timestamp} looks like seconds, but must be ms since 1970: multiply it by 1000, or add "timestamp_unit":"ms" for a time in 1970"#
+        ));
     }
     let headers = line
         .headers
@@ -100,7 +141,43 @@ pub fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> 
         value: line.value.map(|value| value.0),
         headers: headers.collect(),
     };
-    Ok((record, line.partition))
+    let mut has_unchecked_data = false;
+    for (part, data, checksum) in [
+        (Part::Key, line.key_data, line.key_data_checksum),
+        (Part::Value, line.value_data, line.value_data_checksum),
+    ] {
+        let Some(data) = data else { continue };
+        match checksum {
+            Some(checksum) if json_checksum::matches(&data, &checksum) => {}
+            // A filter such as jq writes null for a field that the line lacks.
+            None if data.get() == "null" => {}
+            // Release 0.6.0 wrote no checksums, and decoded only what names a schema.
+            None if Frame::of(&record, part).is_some() => has_unchecked_data = true,
+            _ => return Err(edited(part)),
+        }
+    }
+    Ok(Parsed {
+        record,
+        partition: line.partition,
+        has_unchecked_data,
+    })
+}
+
+fn edited(part: Part) -> String {
+    let name = match part {
+        Part::Key => "key",
+        Part::Value => "value",
+    };
+    format!(
+        "{name}_data was edited, but produce cannot encode it, and would store the unchanged {name}: put the encoded bytes into {name}, and remove {name}_data"
+    )
+}
+
+/// Tells `null` from an absent field.
+fn even_null<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Box<RawValue>>, D::Error> {
+    Box::deserialize(deserializer).map(Some)
 }
 
 impl Serialize for Data {
@@ -148,6 +225,59 @@ impl<'de> Visitor<'de> for DataVisitor {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const FRAMED: &[u8] = b"\0\0\0\0\x01\xff";
+
+    fn exported(timestamp: i64) -> serde_json::Value {
+        let record = Record {
+            offset: 0,
+            timestamp,
+            key: Some(FRAMED.into()),
+            value: Some(FRAMED.into()),
+            headers: Vec::new(),
+        };
+        let texts = [0, 1].map(|total| Some(Ok(json!({"total": total}).to_string())));
+        serde_json::from_str(&format("t", 0, record, texts).unwrap()).unwrap()
+    }
+
+    fn parse_json(line: &serde_json::Value) -> Result<Parsed, String> {
+        parse(line.to_string().as_bytes(), 0)
+    }
+
+    #[test]
+    fn edited_data_is_refused() {
+        let parsed = parse_json(&exported(0)).unwrap();
+        assert_eq!(parsed.record.value.unwrap(), FRAMED);
+        assert!(!parsed.has_unchecked_data);
+        for field in ["key_data", "value_data"] {
+            for data in [json!({"total": 2}), json!(null)] {
+                let mut line = exported(0);
+                line[field] = data;
+                assert!(parse_json(&line).unwrap_err().starts_with(field), "{line}");
+                line.as_object_mut().unwrap().remove(field);
+                parse_json(&line).unwrap();
+            }
+        }
+    }
+
+    #[test]
+    fn data_without_a_checksum_needs_bytes_that_it_can_come_from() {
+        let old = json!({"value": {"base64": "AAAAAAH/"}, "value_data": {"total": 1}});
+        assert!(parse_json(&old).unwrap().has_unchecked_data);
+        assert!(parse_json(&json!({"value": null, "value_data": {"total": 1}})).is_err());
+        assert!(parse_json(&json!({"value": "a", "value_data": null})).is_ok());
+    }
+
+    #[test]
+    fn a_timestamp_in_seconds_is_refused_unless_the_record_had_it() {
+        let seconds = 1_767_225_600;
+        let mut line = exported(seconds * 1000);
+        parse_json(&line).unwrap();
+        line["timestamp"] = json!(seconds);
+        assert!(parse_json(&line).unwrap_err().contains("like seconds"));
+        let copy = parse_json(&exported(seconds)).unwrap();
+        assert_eq!(copy.record.timestamp, seconds);
+    }
 
     #[test]
     fn other_json_is_refused_before_it_is_read() {

@@ -1,11 +1,14 @@
 //! Reads and parses the input of `produce` on its own thread.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read};
 
 use bytes::Bytes;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::retry_on_intr;
 use strandline_env::Clock;
 use strandline_env::text::{Encoding, TextReader, UTF8_MARK};
-use strandline_node::text::json_line;
+use strandline_node::text::json_line::{self, Parsed};
 use strandline_records::Record;
 use tokio::sync::mpsc;
 
@@ -18,7 +21,16 @@ const MAX_LINE_BYTES: usize = 64 << 20;
 /// The chunks that are read ahead.
 pub(super) const CHUNKS: usize = 16;
 
-pub(super) enum Format {
+/// How to read the lines.
+pub(super) struct Format {
+    pub(super) layout: Layout,
+    /// Whether to convert the encoding and the line ends.
+    pub(super) is_text: bool,
+    /// Whether an empty key or value is null.
+    pub(super) is_empty_null: bool,
+}
+
+pub(super) enum Layout {
     Values,
     /// A key, this separator and a value. The separator is not empty.
     Keyed(String),
@@ -28,56 +40,135 @@ pub(super) enum Format {
 pub(super) struct Line {
     /// Counts from 1.
     pub(super) number: u64,
-    /// The record and its partition, or why the line is invalid. Such a line is the last one.
-    pub(super) parsed: Result<(Record, Option<i32>), String>,
+    /// The record, or why the line is invalid. Such a line is the last one.
+    pub(super) parsed: Result<Parsed, String>,
+    /// Whether the input has ended before a line break.
+    pub(super) is_unterminated: bool,
+}
+
+/// An input that another thread can end, also while a read waits.
+pub(super) struct Source {
+    file: File,
+    stop: PipeReader,
+}
+
+/// Dropping this ends the [`Source`]. The complete lines that it has already read are still delivered.
+pub(super) struct KeepReading {
+    _pipe: PipeWriter,
+}
+
+/// Marks the error of a read from a [`Source`] that was ended.
+#[derive(Debug, thiserror::Error)]
+#[error("the reading was stopped")]
+struct Stopped;
+
+/// A line's bytes, without the line break.
+struct RawLine {
+    text: Bytes,
+    is_unterminated: bool,
+}
+
+struct Parser {
+    format: Format,
+    clock: Clock,
+    warned: Vec<&'static str>,
 }
 
 /// Returns chunks of lines. The thread may wait for input forever, so it ends with the process.
 pub(super) fn start(
-    mut source: Box<dyn Read + Send>,
+    source: Source,
     format: Format,
-    is_text: bool,
     clock: Clock,
 ) -> io::Result<mpsc::Receiver<Vec<Line>>> {
-    let is_text = is_text || matches!(format, Format::Json);
-    if is_text {
-        source = Box::new(TextReader::new(source));
-    }
-    let mut warned = Vec::new();
+    let source: Box<dyn Read + Send> = match format.is_text {
+        true => Box::new(TextReader::new(source)),
+        false => Box::new(source),
+    };
+    let mut parser = Parser {
+        format,
+        clock,
+        warned: Vec::new(),
+    };
     let (sender, receiver) = mpsc::channel(CHUNKS);
     std::thread::Builder::new()
         .name("input".to_owned())
-        .spawn(move || {
-            let mut reader = BufReader::with_capacity(READ_BYTES, source);
-            let mut chunk = Vec::new();
-            for number in 1.. {
-                match read_line(&mut reader).transpose() {
-                    None => return,
-                    Some(Ok(text))
-                        if matches!(format, Format::Json) && text.trim_ascii().is_empty() => {}
-                    Some(text) => {
-let found = text.iter().filter(|_| !is_text).flat_map(|line| oddities(line, number == 1));
-for oddity in found {
-if !warned.contains(&oddity) {
-warned.push(oddity);
-print_error(&format!("line {number} {oddity}, and the records get its exact bytes; --text converts the input"));
-}}
-let parsed = text.map(|line| if is_text && line.starts_with(UTF8_MARK) { line.slice(UTF8_MARK.len()..) } else { line });
-let parsed = parsed.and_then(|text| format.parse(text, clock.now_ms()));
-                        chunk.push(Line { number, parsed });
-                    }
-                }
-                let has_failed = chunk.last().is_some_and(|line| line.parsed.is_err());
-                // Complete lines must not wait for a read that may block.
-                let must_send = has_failed || !reader.buffer().contains(&b'\n');
-                if must_send
-                    && (sender.blocking_send(std::mem::take(&mut chunk)).is_err() || has_failed)
-                {
-                    return;
-                }
-            }
-        })?;
+        .spawn(move || parser.run(source, &sender))?;
     Ok(receiver)
+}
+
+impl Source {
+    pub(super) fn new(file: File) -> io::Result<(Self, KeepReading)> {
+        let (stop, pipe) = io::pipe()?;
+        Ok((Self { file, stop }, KeepReading { _pipe: pipe }))
+    }
+}
+
+impl Read for Source {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut both = [
+            PollFd::new(&self.stop, PollFlags::IN),
+            PollFd::new(&self.file, PollFlags::IN),
+        ];
+        retry_on_intr(|| poll(&mut both, None))?;
+        if !both[0].revents().is_empty() {
+            // An end of file would make a record of an incomplete line.
+            return Err(io::Error::other(Stopped));
+        }
+        self.file.read(buffer)
+    }
+}
+
+impl Parser {
+    fn run(&mut self, source: impl Read, sender: &mpsc::Sender<Vec<Line>>) {
+        let mut reader = BufReader::with_capacity(READ_BYTES, source);
+        let mut chunk = Vec::new();
+        for number in 1.. {
+            let Some(raw) = read_line(&mut reader).transpose() else {
+                return;
+            };
+            let is_unterminated = raw.as_ref().is_ok_and(|raw| raw.is_unterminated);
+            let parsed = raw.and_then(|raw| self.parse(number, raw.text));
+            chunk.extend(parsed.transpose().map(|parsed| Line {
+                number,
+                parsed,
+                is_unterminated,
+            }));
+            let has_failed = chunk.last().is_some_and(|line| line.parsed.is_err());
+            // Complete lines must not wait for a read that may block.
+            let must_send = has_failed || !reader.buffer().contains(&b'\n');
+            if must_send
+                && (sender.blocking_send(std::mem::take(&mut chunk)).is_err() || has_failed)
+            {
+                return;
+            }
+        }
+    }
+
+    /// Returns `None` for a line that has no record.
+    fn parse(&mut self, number: u64, mut text: Bytes) -> Result<Option<Parsed>, String> {
+        if !self.format.is_text {
+            for oddity in oddities(&text, number == 1) {
+                let effect = "the records get its exact bytes; --text converts the input";
+                self.warn_once(number, oddity, effect);
+            }
+        } else if text.starts_with(UTF8_MARK) {
+            text = text.slice(UTF8_MARK.len()..);
+        }
+        let parsed = self.format.parse(text, self.clock.now_ms())?;
+        if parsed.as_ref().is_some_and(|line| line.has_unchecked_data) {
+            let oddity = "has key_data or value_data without a checksum";
+            let effect = "such lines store key and value even if that data was edited";
+            self.warn_once(number, oddity, effect);
+        }
+        Ok(parsed)
+    }
+
+    fn warn_once(&mut self, number: u64, oddity: &'static str, effect: &str) {
+        if !self.warned.contains(&oddity) {
+            self.warned.push(oddity);
+            print_error(&format!("line {number} {oddity}, and {effect}"));
+        }
+    }
 }
 
 /// Returns what an editor has probably added. Joined files have a byte order mark in later lines too.
@@ -94,20 +185,31 @@ fn oddities(line: &[u8], is_first: bool) -> impl Iterator<Item = &'static str> {
     )
 }
 
-fn read_line(reader: &mut dyn BufRead) -> Result<Option<Bytes>, String> {
+/// Returns `None` at the end, and after a stop.
+fn read_line(reader: &mut dyn BufRead) -> Result<Option<RawLine>, String> {
     let mut text = Vec::new();
     let read = reader
         .take(MAX_LINE_BYTES as u64 + 1)
         .read_until(b'\n', &mut text);
-    let length = read.map_err(|error| format!("cannot read it: {error}"))?;
-    text.pop_if(|byte| *byte == b'\n');
+    match read {
+        Ok(0) => return Ok(None),
+        Ok(_) => {}
+        Err(error) if error.get_ref().is_some_and(|cause| cause.is::<Stopped>()) => {
+            return Ok(None);
+        }
+        Err(error) => return Err(format!("cannot read it: {error}")),
+    }
+    let is_unterminated = text.pop_if(|byte| *byte == b'\n').is_none();
     if text.len() > MAX_LINE_BYTES {
         return Err(format!("it is longer than {} MiB", MAX_LINE_BYTES >> 20));
     }
-    Ok((length > 0).then(|| text.into()))
+    Ok(Some(RawLine {
+        text: text.into(),
+        is_unterminated,
+    }))
 }
 
-impl Format {
+impl Layout {
     pub(super) fn new(is_json: bool, key_separator: Option<&str>) -> Self {
         match key_separator {
             Some(separator) => Self::Keyed(separator.to_owned()),
@@ -115,26 +217,87 @@ impl Format {
             None => Self::Values,
         }
     }
+}
 
-    fn parse(&self, text: Bytes, now_ms: i64) -> Result<(Record, Option<i32>), String> {
-        let (key, value) = match self {
-            Self::Json => return json_line::parse(&text, now_ms),
-            Self::Values => (None, text),
-            Self::Keyed(separator) => {
-                let at = text
-                    .windows(separator.len())
-                    .position(|window| window == separator.as_bytes());
-                let at = at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?;
-                (Some(text.slice(..at)), text.slice(at + separator.len()..))
+impl Format {
+    /// Returns `None` for a blank line that cannot be a record.
+    fn parse(&self, text: Bytes, now_ms: i64) -> Result<Option<Parsed>, String> {
+        let is_blank = text.trim_ascii().is_empty();
+        let (key, value) = match &self.layout {
+            Layout::Json if is_blank => return Ok(None),
+            Layout::Json => return json_line::parse(&text, now_ms).map(Some),
+            Layout::Values => (None, text),
+            Layout::Keyed(separator) => {
+                let mut windows = text.windows(separator.len());
+                match windows.position(|window| window == separator.as_bytes()) {
+                    Some(at) => (Some(text.slice(..at)), text.slice(at + separator.len()..)),
+                    None if is_blank => return Ok(None),
+                    None => return Err(format!("it lacks the key separator {separator:?}")),
+                }
             }
         };
+        let is_kept = |part: &Bytes| !(self.is_empty_null && part.is_empty());
         let record = Record {
             offset: 0,
             timestamp: now_ms,
-            key,
-            value: Some(value),
+            key: key.filter(is_kept),
+            value: Some(value).filter(is_kept),
             headers: Vec::new(),
         };
-        Ok((record, None))
+        Ok(Some(Parsed {
+            record,
+            partition: None,
+            has_unchecked_data: false,
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+    use std::os::fd::OwnedFd;
+
+    use super::*;
+
+    fn keyed(is_empty_null: bool) -> Format {
+        Format {
+            layout: Layout::Keyed(":".to_owned()),
+            is_text: true,
+            is_empty_null,
+        }
+    }
+
+    #[test]
+    fn a_blank_line_without_the_separator_is_no_record_and_no_error() {
+        for blank in ["", " ", "\r"] {
+            assert!(keyed(false).parse(blank.into(), 0).unwrap().is_none());
+        }
+        assert!(keyed(false).parse("a".into(), 0).is_err());
+    }
+
+    #[test]
+    fn empty_keys_and_values_are_null_only_on_request() {
+        for (line, is_empty_null, key, value) in [
+            ("a:", false, Some("a"), Some("")),
+            ("a:", true, Some("a"), None),
+            (":b", true, None, Some("b")),
+            ("a: ", true, Some("a"), Some(" ")),
+        ] {
+            let parsed = keyed(is_empty_null).parse(line.into(), 0);
+            let record = parsed.unwrap().unwrap().record;
+            assert_eq!(record.key, key.map(Bytes::from), "{line}");
+            assert_eq!(record.value, value.map(Bytes::from), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_stop_ends_a_waiting_read_and_delivers_no_incomplete_line() {
+        let (reader, mut writer) = io::pipe().unwrap();
+        writer.write_all(b"a:1\nb:2\nc:cut o").unwrap();
+        let (source, keep_reading) = Source::new(OwnedFd::from(reader).into()).unwrap();
+        let mut chunks = start(source, keyed(false), Clock::system()).unwrap();
+        assert_eq!(chunks.blocking_recv().unwrap().len(), 2);
+        drop(keep_reading);
+        assert!(chunks.blocking_recv().is_none());
     }
 }

@@ -1,12 +1,16 @@
 //! The `strandline produce` command: an idempotent producer with `acks=all`.
 //!
 //! **Cancellation**: each partition then has a prefix of its records. A new run is a new producer,
-//! so it stores the same lines again.
+//! so it stores the same lines again. A signal ends the reading, and the complete lines that were read
+//! are still written, because a pipe cannot deliver them again.
 
 use std::cell::Cell;
 use std::fs::File;
-use std::io::{self, IsTerminal, Read};
+use std::io::{self, IsTerminal};
+use std::os::fd::AsFd;
 use std::path::PathBuf;
+use std::pin::pin;
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -15,6 +19,9 @@ use serde_json::json;
 use strandline_client::configs::Resource;
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_env::Clock;
+use strandline_node::stop_or_hangup_signal;
+use strandline_node::text::json_line::Parsed;
 use strandline_records::Compression;
 use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use strandline_wire::messages::{InitProducerIdRequest, ProduceRequest};
@@ -26,7 +33,7 @@ use crate::admin::manage::{configs, topics};
 use crate::admin::offsets::{self};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::accumulator::Accumulator;
-use crate::admin::records::input::{self, CHUNKS, Format, Line};
+use crate::admin::records::input::{self, CHUNKS, Format, KeepReading, Layout, Line, Source};
 use crate::admin::session::output;
 use crate::exit::{Output, print_error};
 use crate::progress::{ProgressDisplay, count};
@@ -36,12 +43,16 @@ const ACKS_ALL: i16 = -1;
 const REPLICATION_TIMEOUT_MS: i32 = 15_000;
 /// A request ends with the batch that reaches this size.
 const REQUEST_BYTES: usize = 4 << 20;
+/// How long a signal waits for the next acknowledgement. Docker kills the process after ten seconds.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(7);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The arguments of `strandline produce`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   strandline produce logs access.log
   echo 'alice:paid' | strandline produce orders --key-separator : --header source=shell
+  echo 'alice:' | strandline produce customers --key-separator : --tombstone
   strandline consume orders --json | strandline produce copy --json")]
 #[command(mut_arg("json", |argument| argument.help("Reads the JSON lines of consume --json, and prints the result as JSON")))]
 pub struct ProduceOptions {
@@ -52,6 +63,9 @@ pub struct ProduceOptions {
     /// Splits each line into a key and a value at the first occurrence of this text.
     #[arg(long, short, value_name = "TEXT", conflicts_with = "json", value_parser = NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Writes an empty value as null, which deletes its key from a compacted topic. As in kcat, an empty key becomes null too.
+    #[arg(long, short = 'Z', conflicts_with = "json")]
+    tombstone: bool,
     /// Adds a header to each record, after those of a JSON line. NAME:VALUE works too, as in rpk. May be repeated.
     #[arg(long, short = 'H', value_name = "NAME=VALUE", value_parser = header)]
     header: Vec<(String, String)>,
@@ -78,56 +92,63 @@ struct Producer<'a> {
     router: &'a Router,
     options: &'a ProduceOptions,
     accumulator: Accumulator,
-    acknowledged: &'a Cell<u64>,
+    progress: &'a Progress,
+    /// The first line that the accumulator has not received.
+    next_line: u64,
     /// The first record before this time gets a warning.
     expiry_ms: Option<i64>,
 }
 
+/// What the producer shares with the display and with the wait for a signal.
+#[derive(Default)]
+struct Progress {
+    acknowledged: Cell<u64>,
+    has_signal: Cell<bool>,
+}
+
 pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
-    let file = options.file.as_ref().filter(|path| path.as_os_str() != "-");
-    let source: Box<dyn Read + Send> = match file {
-        Some(path) => Box::new(File::open(path).map_err(|error| {
+    let path = options.file.as_ref().filter(|path| path.as_os_str() != "-");
+    let file = match path {
+        Some(path) => File::open(path).map_err(|error| {
             AdminError::usage(format!("cannot read {}: {error}", path.display()))
-        })?),
-        None => Box::new(io::stdin()),
+        })?,
+        None => io::stdin().as_fd().try_clone_to_owned()?.into(),
     };
-    let is_typed = file.is_none() && io::stdin().is_terminal();
-    let format = Format::new(options.connect.json, options.key_separator.as_deref());
+    let is_typed = file.is_terminal();
+    let (source, keep_reading) = Source::new(file)?;
+    let format = Format {
+        layout: Layout::new(options.connect.json, options.key_separator.as_deref()),
+        is_text: options.text || options.connect.json,
+        is_empty_null: options.tombstone,
+    };
     with_change(&options.connect, true, async |router| {
         let topic = &options.topic;
-        let acknowledged = &Cell::new(0);
-        let accumulator = register(router, options).await?;
-        let mut producer = Producer {
-            router,
-            options,
-            accumulator,
-            acknowledged,
-            expiry_ms: if options.connect.json {
-                expiry_ms(router, topic).await
-            } else {
-                None
-            },
-        };
-        let chunks = input::start(source, format, options.text, router.clock().clone())?;
+        let clock = router.clock();
+        let progress = &Progress::default();
         let summary = || {
-            format!(
-                "wrote {} to topic {topic}",
-                count(acknowledged.get(), "record")
-            )
+            let records = count(progress.acknowledged.get(), "record");
+            format!("wrote {records} to topic {topic}")
         };
+        let mut signal = pin!(stop_or_hangup_signal());
+        let mut producer = tokio::select! {
+            producer = Producer::new(router, options, progress) => producer?,
+            () = &mut signal => {
+                let why = format!("interrupted before line 1; {}", summary());
+                return Err(AdminError::Refused(why));
+            }
+        };
+        let chunks = input::start(source, format, clock.clone())?;
         let display = ProgressDisplay::new();
         let result = tokio::select! {
+            // The producer must learn of a signal before it sees the end of the input.
+            biased;
+            error = progress.give_up(signal, keep_reading, clock) => Err(error),
             result = producer.run(chunks) => result,
-            never = display.show(|_| summary(), router.clock()), if !is_typed => never,
+            never = display.show(|_| summary(), clock), if !is_typed => never,
         };
         display.end();
         if let Err(error) = result {
-            let stored = match producer.accumulator.first_pending_line() {
-                Some(line) => {
-                    format!("all lines before line {line} are stored, and later ones may be")
-                }
-                None => "exactly the earlier lines are stored".to_owned(),
-            };
+            let stored = producer.stored_lines();
             return Err(AdminError::Refused(format!(
                 "{error}; {}: {stored}",
                 summary()
@@ -135,11 +156,44 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
         }
         output(
             &options.connect,
-            &json!({"topic": topic, "records": acknowledged.get()}),
+            &json!({"topic": topic, "records": progress.acknowledged.get()}),
             summary(),
             false,
         )
     })
+}
+
+impl Progress {
+    /// Ends the reading at the signal. Returns once the cluster then acknowledges nothing for too long.
+    /// A second signal changes nothing, because `timeout` and closing terminals send two.
+    async fn give_up(
+        &self,
+        signal: impl Future<Output = ()>,
+        keep_reading: KeepReading,
+        clock: &Clock,
+    ) -> AdminError {
+        signal.await;
+        self.has_signal.set(true);
+        drop(keep_reading);
+        let mut advanced_at = clock.instant();
+        while clock.since(advanced_at) < FLUSH_TIMEOUT {
+            let before = self.acknowledged.get();
+            clock.sleep(POLL_INTERVAL).await;
+            if self.acknowledged.get() > before {
+                advanced_at = clock.instant();
+            }
+        }
+        AdminError::Refused(
+            "interrupted, and the cluster did not take the last lines in time".to_owned(),
+        )
+    }
+
+    /// Ctrl-C also ends the program that writes the input, so its end may overtake the signal.
+    async fn is_interrupted(&self) -> bool {
+        // The runtime delivers pending signals before it resumes this task.
+        tokio::task::yield_now().await;
+        self.has_signal.get()
+    }
 }
 
 /// Checks the topic, and gets a producer id.
@@ -178,11 +232,36 @@ async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
     applies.then(|| router.clock().now_ms().saturating_sub(retention_ms))
 }
 
-impl Producer<'_> {
+impl<'a> Producer<'a> {
+    async fn new(
+        router: &'a Router,
+        options: &'a ProduceOptions,
+        progress: &'a Progress,
+    ) -> Result<Self, AdminError> {
+        Ok(Self {
+            router,
+            options,
+            accumulator: register(router, options).await?,
+            progress,
+            next_line: 1,
+            expiry_ms: match options.connect.json {
+                true => expiry_ms(router, &options.topic).await,
+                false => None,
+            },
+        })
+    }
+
     async fn run(&mut self, mut receiver: Receiver<Vec<Line>>) -> Result<(), AdminError> {
         let router = self.router;
         let mut chunks = Vec::new();
         while receiver.recv_many(&mut chunks, CHUNKS).await > 0 {
+            if let Some(last) = chunks.last_mut()
+                && last.last().is_some_and(|line| line.is_unterminated)
+                && self.progress.is_interrupted().await
+            {
+                // The signal may have cut it off.
+                last.pop();
+            }
             let leaders = router.retry(async || router.leaders(&self.options.topic).await);
             self.accumulator.grow(leaders.await?.len());
             let added = chunks.drain(..).try_for_each(|chunk| self.add(chunk));
@@ -192,13 +271,28 @@ impl Producer<'_> {
             }
             added?;
         }
-        Ok(())
+        match self.progress.is_interrupted().await {
+            true => Err(AdminError::Refused("interrupted".to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    /// Says where another run must continue.
+    fn stored_lines(&self) -> String {
+        match self.accumulator.first_pending_line() {
+            Some(line) => format!("all lines before line {line} are stored, and later ones may be"),
+            None => format!(
+                "exactly the lines before line {} are stored",
+                self.next_line
+            ),
+        }
     }
 
     fn add(&mut self, chunk: Vec<Line>) -> Result<(), AdminError> {
         self.accumulator.rotate();
-        for Line { number, parsed } in chunk {
-            let added = parsed.and_then(|(mut record, partition)| {
+        for Line { number, parsed, .. } in chunk {
+            self.next_line = number;
+            let added = parsed.and_then(|Parsed { mut record, partition, .. }| {
                 let headers = self.options.header.iter().cloned();
                 record.headers.extend(headers.map(|(name, value)| (name.into(), Some(value.into()))));
                 if self.expiry_ms.take_if(|expiry_ms| (0..*expiry_ms).contains(&record.timestamp)).is_some() {
@@ -209,6 +303,7 @@ impl Producer<'_> {
                     .add(number, record, self.options.partition.or(partition))
             });
             added.map_err(|why| AdminError::Refused(format!("line {number}: {why}")))?;
+            self.next_line += 1;
         }
         Ok(())
     }
@@ -243,7 +338,9 @@ impl Producer<'_> {
                         .find(|partition| partition.index == sent.index)
                         .ok_or_else(incomplete)?;
                     let records = self.accumulator.complete(sent.index, partition)?;
-                    self.acknowledged.update(|count| count + records as u64);
+                    self.progress
+                        .acknowledged
+                        .update(|count| count + records as u64);
                     Ok(())
                 });
                 worst(each)
