@@ -37,7 +37,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, String)>, String> {
     Ok(variables)
 }
 
-fn has_comment(assignment: &Assignment) -> bool {
+fn has_comment(assignment: &Assignment<'_>) -> bool {
     assignment.unquoted.contains(" #") || assignment.unquoted.contains("\t#")
 }
 
