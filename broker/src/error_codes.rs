@@ -113,7 +113,7 @@ pub(crate) fn for_partition(error: PartitionError) -> ErrorCode {
         PartitionError::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
         PartitionError::OffsetOutOfRange => ErrorCode::OffsetOutOfRange,
         PartitionError::NotLocal => ErrorCode::OffsetMovedToTieredStorage,
-        // F-68: librdkafka retries a lookup after this code, but not after KAFKA_STORAGE_ERROR.
+        // F-68: Fetch and ListOffsets handle an outage themselves, and never return this code.
         PartitionError::BucketOutage => ErrorCode::LeaderNotAvailable,
         PartitionError::Storage => ErrorCode::KafkaStorageError,
         PartitionError::Corrupt => ErrorCode::CorruptMessage,

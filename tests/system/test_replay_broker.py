@@ -30,7 +30,6 @@ from share_group import ShareGroup
 from strandline import Strandline
 
 DENIED, EXISTS, POLICY_VIOLATION, STORAGE_ERROR = 29, 36, 44, 56
-LEADER_NOT_AVAILABLE = 5
 LOCAL = {"remote.storage.enable": "false"}
 TRANSACTIONS = {"transaction.state.log.num.partitions": 1}
 NO_CATALOGUE = "serving only the tiered records"
@@ -519,7 +518,7 @@ def test_read_only_credentials_and_an_outage_of_the_store(operate, replay, s3):
         assert error_of(broker, "idle") == 0
         with pytest.raises(wire.OffsetError) as refusal:
             wire.list_offset(broker.bootstrap, "idle", 0, wire.EARLIEST)
-        assert (refusal.value.code, error_of(broker, "idle")) == (LEADER_NOT_AVAILABLE, 0)
+        assert (refusal.value.code, error_of(broker, "idle")) == (STORAGE_ERROR, 0)
         # The manifest of this topic is due for a refresh.
         assert wire.list_offset(broker.bootstrap, "orders", 0, wire.EARLIEST) == 0
         proxy.heal()

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_env::Clock;
 use strandline_hosting::{Leader, OffsetLookup, Partition, PartitionError, reads};
 use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_replay::ReplayedPartition;
@@ -20,10 +21,9 @@ use crate::api::context::RequestContext;
 use crate::error_codes;
 use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
 
-/// How long a lookup is repeated during an outage of the bucket.
-const OUTAGE_RETRY_TIME: Duration = Duration::from_secs(2);
-/// The same for a lookup by time. librdkafka and kafka-go do not retry its error, and sarama only once.
-const OUTAGE_RETRY_TIME_BY_TIME: Duration = Duration::from_secs(8);
+/// How long a lookup is repeated during an outage of the bucket. librdkafka and kafka-go pass its error
+/// to the application, and sarama retries only once.
+const OUTAGE_RETRY_TIME: Duration = Duration::from_secs(8);
 const OUTAGE_RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// After this time, the client learns of no offsets to skip. It must not time out first.
 const SKIPS_TIME: Duration = Duration::from_secs(10);
@@ -79,7 +79,10 @@ pub(crate) async fn handle(
     });
     let mut topics = futures::future::join_all(topics).await;
     if is_from_broker {
-        use_stored_starts(context, &request, &mut topics);
+        // A group coordinator asks with the other level, because it needs the start that clients see.
+        if isolation == IsolationLevel::ReadUncommitted {
+            use_stored_starts(context, &request, &mut topics);
+        }
         add_first_unread(context, &request, &mut topics).await;
     }
     ListOffsetsResponse::default().with_topics(topics)
@@ -227,7 +230,7 @@ async fn lookup(
         let found = reads::list_offset(partition, &context.broker.io, wanted, isolation).await;
         found.map_err(|error| partition.unless_deleted(error))
     };
-    with_retries(context, wanted, timeout, attempt).await
+    with_retries(&context.broker.clock, timeout, attempt).await
 }
 
 async fn lookup_replayed(
@@ -240,26 +243,20 @@ async fn lookup_replayed(
     let wanted = timestamp(requested, context.version())?;
     let epoch = requested.current_leader_epoch;
     let attempt = || Box::pin(partition.list_offset(epoch, wanted, isolation));
-    with_retries(context, wanted, timeout, attempt).await
+    with_retries(&context.broker.clock, timeout, attempt).await
 }
 
 /// Runs a lookup within its timeout, and repeats it during a short outage of the bucket.
 ///
-/// A lookup by time gets no code that librdkafka retries (F-68). After such a retry, it reports
-/// success with the first attempt's offset, -1, which `assign` takes for the end of the partition.
+/// An outage gets no code that librdkafka retries at once (F-68). After such a retry, `offsets_for_times`
+/// reports success with the first attempt's offset, -1, which `assign` takes for the end of the
+/// partition. That function accepts the special timestamps too.
 async fn with_retries<F: Future<Output = Result<OffsetLookup, PartitionError>>>(
-    context: &RequestContext,
-    wanted: ListOffsetsTimestamp,
+    clock: &Clock,
     timeout: Duration,
     attempt: impl Fn() -> F,
 ) -> Result<OffsetLookup, ErrorCode> {
-    let clock = &context.broker.clock;
-    let is_by_time = matches!(wanted, ListOffsetsTimestamp::At(_));
-    let until = clock.after(if is_by_time {
-        OUTAGE_RETRY_TIME_BY_TIME
-    } else {
-        OUTAGE_RETRY_TIME
-    });
+    let until = clock.after(OUTAGE_RETRY_TIME);
     let attempts = async {
         loop {
             match attempt().await {
@@ -271,10 +268,7 @@ async fn with_retries<F: Future<Output = Result<OffsetLookup, PartitionError>>>(
         }
     };
     match clock.timeout(timeout, attempts).await {
-        Err(_) | Ok(Err(PartitionError::BucketOutage)) if is_by_time => {
-            Err(ErrorCode::KafkaStorageError)
-        }
-        Err(_) => Err(ErrorCode::RequestTimedOut),
+        Err(_) | Ok(Err(PartitionError::BucketOutage)) => Err(ErrorCode::KafkaStorageError),
         Ok(found) => found.map_err(error_codes::for_partition),
     }
 }
@@ -298,5 +292,31 @@ fn first_version(timestamp: ListOffsetsTimestamp) -> i16 {
         ListOffsetsTimestamp::EarliestLocal => 8,
         ListOffsetsTimestamp::LatestTiered => 9,
         ListOffsetsTimestamp::EarliestPendingUpload => 11,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    // F-68
+    #[tokio::test]
+    async fn an_outage_gets_no_code_that_librdkafka_retries() {
+        let (clock, hands) = Clock::manual(0);
+        let timeout = Duration::from_secs(30);
+        let failing = with_retries(&clock, timeout, || ready(Err(PartitionError::BucketOutage)));
+        let silent = with_retries(&clock, timeout, pending);
+        let mut failing = std::pin::pin!(failing);
+        let mut silent = std::pin::pin!(silent);
+        for _ in 0..2 {
+            assert!(futures::poll!(&mut failing).is_pending());
+            assert!(futures::poll!(&mut silent).is_pending());
+            hands.advance(Duration::from_secs(5));
+        }
+        assert_eq!(failing.await, Err(ErrorCode::KafkaStorageError));
+        hands.advance(timeout);
+        assert_eq!(silent.await, Err(ErrorCode::KafkaStorageError));
     }
 }
