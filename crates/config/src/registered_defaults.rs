@@ -6,8 +6,7 @@ use crate::def::{DefaultValue, Setting};
 use crate::safest;
 
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
-/// A broker registers this name if it has no value for that setting. Release 0.5.0 ignores the name, and
-/// needs the default as the setting's registered value.
+/// Release 0.6.0 treats that setting as a minimum only while a broker registers this name (G-63).
 const DEFAULT_OFFSETS_RETENTION: &str = "offsets.retention.minutes.is.default";
 
 impl BrokerConfig {
@@ -24,10 +23,8 @@ impl BrokerConfig {
             (setting.name.to_owned(), value)
         };
         let registered = broker_settings().filter(|setting| safest::is_registered(setting));
-        let marker = self
-            .has_default_offsets_retention()
-            .then(|| (DEFAULT_OFFSETS_RETENTION.to_owned(), true.to_string()));
-        registered.map(own).chain(marker).collect()
+        let marker = (DEFAULT_OFFSETS_RETENTION.to_owned(), true.to_string());
+        registered.map(own).chain([marker]).collect()
     }
 
     /// Returns the longest `strandline.undo.window.ms` of all brokers.
@@ -48,21 +45,6 @@ impl BrokerConfig {
         let own = self.settings.offsets_retention_minutes.into();
         self.safest_number(OFFSETS_RETENTION, own)
             .saturating_mul(60_000)
-    }
-
-    /// Returns `true` if offsets last as long as their records (G-63). In a new cluster, that ends only
-    /// once every broker has `offsets.retention.minutes`.
-    pub fn extends_offsets(&self) -> bool {
-        let dynamic = &self.layers.dynamic;
-        let registered = &dynamic.broker_defaults;
-        dynamic.has_third_defaults
-            && (self.has_default_offsets_retention()
-                || registered.contains_key(DEFAULT_OFFSETS_RETENTION))
-    }
-
-    /// Returns `true` unless this node's own settings choose how long offsets stay.
-    pub fn has_default_offsets_retention(&self) -> bool {
-        self.layers.value(OFFSETS_RETENTION).is_none()
     }
 
     fn safest_number(&self, name: &str, own: i64) -> i64 {

@@ -125,13 +125,7 @@ impl Cluster for ClusterView {
 
     fn record_retention_ms(&self, name: &str) -> Option<i64> {
         let config = self.config.get();
-        // No command can raise the level of a replay broker's defaults.
-        let is_plain_replay =
-            self.metadata.replay.is_some() && config.has_default_offsets_retention();
-        if !config.extends_offsets() && !is_plain_replay {
-            return None;
-        }
-        // A shard without requests keeps an old view, and the retention may have been raised since.
+        // The shard may have an old view, and the retention may have been raised since.
         // The old view still knows a topic whose deletion has not reached the shard.
         let newest = self.metadata.image();
         let (image, topic) = [&newest, &self.image]

@@ -51,12 +51,15 @@ async fn a_lowered_retention_removes_no_offset_while_it_can_be_undone() {
 }
 
 #[tokio::test]
-async fn the_setting_applies_as_in_kafka() {
-    let mut world = world().await;
-    set(&world, "retention.ms", -1).await;
-    assert_eq!(commit(&world, 5).await, 0);
-    world.file.push("offsets.retention.minutes=10080");
-    world.restart().await;
-    world.wait_for_group_coordinator(GROUP).await;
-    assert_eq!(offset_after(&world, 8).await, -1);
+async fn the_setting_is_a_minimum() {
+    for (retention_days, expected_days) in [(90, 90), (1, 14)] {
+        let mut world = world().await;
+        set(&world, "retention.ms", retention_days * DAY_MS).await;
+        assert_eq!(commit(&world, 5).await, 0);
+        world.file.push("offsets.retention.minutes=20160");
+        world.restart().await;
+        world.wait_for_group_coordinator(GROUP).await;
+        assert_eq!(offset_after(&world, expected_days - 1).await, 5);
+        assert_eq!(offset_after(&world, 2).await, -1);
+    }
 }

@@ -185,7 +185,7 @@ settings! {
     offset_metadata_max_bytes: i32 = int("offset.metadata.max.bytes", "4096").at_least(0).keeps_data();
     "Timeout of an offset commit, in ms. After the timeout the client gets an error, but the commit may still take effect."
     offsets_commit_timeout_ms: i32 = int("offsets.commit.timeout.ms", "5000").at_least(1).keeps_data();
-    "How long the committed offsets of an empty group are kept, in minutes. In a new cluster, the default is only the minimum: until all brokers have this setting, an offset stays for the retention of its topic, up to 400 days. So even a higher value can remove offsets there."
+    "The minimum time for which the committed offsets of an empty group are kept, in minutes. If its topic keeps records for longer, an offset stays as long, up to 400 days."
     offsets_retention_minutes: i32 = int("offsets.retention.minutes", "10080").at_least(1).removes_data(&[when(Falls, Expiry, "removes the offsets of empty groups sooner")]);
     "How often the broker checks for expired offsets, in ms."
     offsets_retention_check_interval_ms: i64 = long("offsets.retention.check.interval.ms", "600000").at_least(1).keeps_data();

@@ -83,22 +83,6 @@ fn the_safest_default_of_all_brokers_applies() {
     }
 }
 
-// G-63, H-12
-#[test]
-fn offsets_are_extended_in_a_new_cluster_until_every_broker_has_a_retention() {
-    let unset = broker_config([""; 0]).unwrap();
-    let set = broker_with("offsets.retention.minutes", "10080");
-    let extends = |own, brokers: &[&BrokerConfig]| {
-        let mut dynamic = in_cluster(own, brokers).dynamic().clone();
-        assert!(!own.with_dynamic(&dynamic).0.extends_offsets());
-        dynamic.has_third_defaults = true;
-        own.with_dynamic(&dynamic).0.extends_offsets()
-    };
-    assert!(extends(&unset, &[]) && extends(&unset, &[&unset, &set]));
-    assert!(extends(&set, &[&unset, &set]));
-    assert!(!extends(&set, &[&set, &set]));
-}
-
 // H-12
 #[test]
 fn the_shortest_maximum_lag_applies() {
