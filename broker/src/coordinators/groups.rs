@@ -4,7 +4,7 @@ mod cluster;
 mod load;
 mod state_actions;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
@@ -23,6 +23,7 @@ use strandline_types::{
 };
 
 use crate::cluster::client_metadata::ClientMetadata;
+use crate::cluster::peers::Peers;
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::{Shards, coordinator_of};
@@ -48,6 +49,8 @@ pub(crate) struct GroupCoordinators {
     cluster: ArcSwap<ClusterView>,
     pub(crate) shards: Shards<GroupShard>,
     share_states: Arc<ShareStates>,
+    /// The connections on which OffsetFetch asks for the first offsets of added partitions.
+    pub(crate) peers: OnceLock<Peers>,
 }
 
 impl GroupCoordinators {
@@ -68,6 +71,7 @@ impl GroupCoordinators {
             metadata,
             shards: Shards::default(),
             share_states,
+            peers: OnceLock::new(),
         }
     }
 
@@ -80,6 +84,7 @@ impl GroupCoordinators {
         let image = Arc::clone(&cluster.image);
         let start = move |shard: &Arc<Shard>, mut loader: Loader| {
             loader.drop_replaced_topics(&*cluster);
+            loader.set_first_view(cluster.clone());
             let mut gone = loader.topics_with_offsets();
             gone.retain(|topic| image.topics().by_name(topic).is_none());
             let gone: Vec<String> = gone.into_iter().collect();
@@ -120,13 +125,11 @@ impl GroupCoordinators {
     /// Records that all elections and deletions in this image have been applied to the
     /// coordinators.
     pub(crate) fn on_applied(&self, image: Arc<Image>) {
-        let stamp = image.rewind_history().last_stamp();
-        if self.applied.swap(image).rewind_history().last_stamp() != stamp {
-            self.current_shards();
-        }
+        self.applied.store(image);
+        self.current_shards();
     }
 
-    /// Gives a shard the newest view, on which its offsets depend (H-10).
+    /// Gives a shard the newest view, on which its offsets depend (G-65, H-10).
     fn refresh(&self, shard: &Arc<Shard>) {
         let cluster = self.cluster();
         if shard.read(GroupShard::cluster_version) < cluster.version() {
@@ -134,7 +137,7 @@ impl GroupCoordinators {
         }
     }
 
-    /// Returns all shards, after they have applied the newest rewinds.
+    /// Returns all shards, after they have applied the newest rewinds and added partitions.
     fn current_shards(&self) -> Vec<Arc<Shard>> {
         let shards = self.shards.all();
         shards.iter().for_each(|shard| self.refresh(shard));

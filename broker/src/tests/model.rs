@@ -11,6 +11,7 @@
 //! Rules: P-50 … P-57, P-70, F-4, F-10, F-20, F-30 … F-34, O-2, O-5, O-9, T-3, T-11, T-33, T-50,
 //! T-52, L-30, L-40 … L-47, S-1.
 
+mod added_partitions;
 mod backfills;
 mod background_work;
 mod check;

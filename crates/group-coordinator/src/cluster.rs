@@ -53,7 +53,7 @@ pub trait Cluster: fmt::Debug + Send + Sync {
         0
     }
     /// Returns how long a topic keeps its records in ms, or `i64::MAX` for no limit. Returns `None`
-    /// if its offsets stay only for `offsets.retention.minutes` (G-63).
+    /// for an unknown topic (G-63).
     fn record_retention_ms(&self, _topic: &str) -> Option<i64> {
         None
     }

@@ -116,7 +116,7 @@ impl GroupShard {
         }
         for key in timers.keys() {
             let (group_id, is_needed) = match key {
-                TimerKey::OffsetExpiry => continue,
+                TimerKey::OffsetExpiry | TimerKey::Growth => continue,
                 TimerKey::Join(id)
                 | TimerKey::Sync(id)
                 | TimerKey::Member(id, _)
@@ -205,6 +205,7 @@ fn classic_needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
         }
         TimerKey::Member(_, id) => group.members.contains_key(id) || group.pending.contains(id),
         TimerKey::OffsetExpiry
+        | TimerKey::Growth
         | TimerKey::Step(..)
         | TimerKey::Action(_)
         | TimerKey::Rewrite(_) => false,

@@ -1,6 +1,6 @@
 //! Rebuilds the state of a shard from the records of its partition.
 //!
-//! Rules: G-62, G-71, T-43. The loader ignores unknown key versions.
+//! Rules: G-62, G-65, G-71, T-43. The loader ignores unknown key versions.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use crate::classic::ClassicGroup;
 use crate::cluster::Cluster;
 use crate::consumer::StoredGroup;
 use crate::group::{Group, Groups, Protocol};
-use crate::offsets::GroupOffsets;
-use crate::records::{CommittedOffset, GroupMetadata, RecordKey};
+use crate::offsets::{GroupOffsets, Growth};
+use crate::records::{CommittedOffset, GroupMetadata, PartitionCount, RecordKey, Value};
 use crate::share::StoredShareGroup;
 use strandline_coordinator::{AppendToken, RecordError};
-use strandline_types::ProducerId;
+use strandline_types::{ProducerId, TopicId};
 
 #[derive(Debug, Default)]
 struct LoadedGroup {
@@ -29,6 +29,9 @@ pub struct Loader {
     groups: BTreeMap<String, LoadedGroup>,
     /// For each producer, the groups to which its open transaction has written offsets.
     open: HashMap<ProducerId, HashSet<String>>,
+    partition_counts: BTreeMap<TopicId, i32>,
+    /// The view from when loading began.
+    first_view: Option<Arc<dyn Cluster>>,
     ignored_count: u64,
     /// Position of the current record in log order.
     position: u64,
@@ -70,6 +73,12 @@ impl Loader {
             RecordKey::Share { group_id, key } => {
                 let group = self.groups.entry(group_id).or_default();
                 group.share.feed(key, value)?;
+            }
+            RecordKey::PartitionCount { topic_id } => {
+                match value.map(PartitionCount::decode).transpose()? {
+                    Some(PartitionCount(count)) => self.partition_counts.insert(topic_id, count),
+                    None => self.partition_counts.remove(&topic_id),
+                };
             }
             RecordKey::Other { version } => {
                 tracing::debug!(version, "ignored a group record of an unknown version");
@@ -165,7 +174,13 @@ impl Loader {
         }
     }
 
-    pub(crate) fn finish(self) -> Groups {
+    /// Sets the view from when loading began. It has the partition counts that the log lacks after an
+    /// upgrade, so that the shard notices a growth during the load (G-65).
+    pub fn set_first_view(&mut self, cluster: Arc<dyn Cluster>) {
+        self.first_view = Some(cluster);
+    }
+
+    pub(crate) fn finish(self) -> (Groups, Growth) {
         let mut groups = Groups::new();
         for (group_id, loaded) in self.groups {
             let id: Arc<str> = group_id.into();
@@ -192,6 +207,10 @@ impl Loader {
                 groups.insert(id, group);
             }
         }
-        groups
+        let mut growth = Growth::new(self.partition_counts);
+        if let Some(cluster) = self.first_view {
+            growth.track(groups.values(), &*cluster);
+        }
+        (groups, growth)
     }
 }

@@ -5,6 +5,7 @@
 mod commit;
 mod expire;
 mod expiry_log;
+mod growth;
 mod resolver;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use crate::records::{CommittedOffset, RecordKey};
 pub(crate) use commit::{CommitPlan, plan, record, validate, validate_transactional};
 pub(crate) use expire::{ExpiryScan, Overdue, apply_limit, idle_since_ms};
 pub(crate) use expiry_log::{ExpiryCause, ExpiryLog};
+pub(crate) use growth::Growth;
 pub(crate) use resolver::{Move, OffsetResolver};
 
 /// The offset state of one partition.
@@ -266,6 +268,13 @@ impl GroupOffsets {
                 Some((topic, *partition, offset))
             })
         })
+    }
+
+    /// Returns the offset of a topic that a client has committed last, or else its newest start.
+    fn last_commit(&self, topic: &str) -> Option<&CommittedOffset> {
+        let slots = self.topics.get(topic)?.values();
+        let offsets = slots.filter_map(|slot| Some(&slot.committed.as_ref()?.1));
+        offsets.max_by_key(|offset| (!offset.is_start, offset.commit_timestamp_ms))
     }
 
     fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {

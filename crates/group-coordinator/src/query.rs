@@ -44,6 +44,8 @@ pub struct FetchedOffset {
     pub leader_epoch: LeaderEpoch,
     /// The committed metadata.
     pub metadata: String,
+    /// Whether the caller must replace the offset with the partition's log start offset (G-65).
+    pub is_start: bool,
     /// `None` for success.
     pub error: Option<GroupError>,
 }
@@ -63,6 +65,7 @@ impl FetchedOffset {
             metadata: committed
                 .map(|committed| committed.metadata.clone())
                 .unwrap_or_default(),
+            is_start: committed.is_some_and(|committed| committed.is_start),
             error: None,
         }
     }

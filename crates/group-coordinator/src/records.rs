@@ -1,14 +1,17 @@
 //! Keys and values of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
-//! The loader reads key versions 0 to 3, 5 to 8 and 10 to 16, and ignores all others.
+//! The loader reads key versions 0 to 3, 5 to 8, 10 to 16 and our own 10000, and ignores all others.
 
 mod consumer_group;
 mod group_metadata;
 mod offset_commit;
+mod partition_count;
 mod share_group;
 mod value;
 
 use bytes::Bytes;
+use strandline_types::TopicId;
+use uuid::Uuid;
 
 pub use consumer_group::ConsumerKey;
 pub(crate) use consumer_group::{
@@ -17,6 +20,7 @@ pub(crate) use consumer_group::{
 };
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::{CommittedOffset, OffsetFormat};
+pub(crate) use partition_count::PartitionCount;
 pub use share_group::ShareGroupKey;
 pub(crate) use share_group::{ShareCurrent, ShareDetails, ShareEpoch, ShareTopic, ShareTopics};
 pub(crate) use value::{MAX_VALUE_BYTES, Value, list};
@@ -57,6 +61,11 @@ pub enum RecordKey {
         /// The part.
         key: ShareGroupKey,
     },
+    /// Version 10000: the partition count of a topic.
+    PartitionCount {
+        /// The topic.
+        topic_id: TopicId,
+    },
     /// Any other version: streams groups and future record types.
     Other {
         /// The key version.
@@ -80,6 +89,9 @@ impl RecordKey {
             version @ 10..=15 => Ok(Self::Share {
                 group_id: reader.string("group")?,
                 key: ShareGroupKey::decode(version, &mut reader)?,
+            }),
+            PartitionCount::KEY_VERSION => Ok(Self::PartitionCount {
+                topic_id: TopicId(Uuid::from_bytes(reader.array("topic id")?)),
             }),
             version => Ok(match ConsumerKey::decode(version, &mut reader)? {
                 Some((group_id, key)) => Self::Consumer { group_id, key },
@@ -128,6 +140,20 @@ mod tests {
             RecordKey::encode_group("grp").unwrap().as_ref(),
             b"\x00\x02\x00\x03grp"
         );
+    }
+
+    #[test]
+    fn a_partition_count_keeps_its_encoding() {
+        let topic_id = TopicId(Uuid::from_bytes([7; 16]));
+        let key = [&b"\x27\x10"[..], &[7; 16]].concat();
+        assert_eq!(PartitionCount::encode_key(topic_id).as_ref(), key);
+        assert_eq!(
+            RecordKey::decode(&key),
+            Ok(RecordKey::PartitionCount { topic_id })
+        );
+        let value = b"\x00\x00\x00\x00\x00\x06\x00";
+        assert_eq!(PartitionCount(6).encode().unwrap().as_ref(), value);
+        assert_eq!(PartitionCount::decode(value), Ok(PartitionCount(6)));
     }
 
     // Key versions 0 and 1 have the same format.

@@ -1,6 +1,6 @@
 //! The group coordinator for one partition of `__consumer_offsets`, and its entry points.
 //!
-//! Rules: G-1, G-40, G-71.
+//! Rules: G-1, G-40, G-65, G-71.
 
 mod apply;
 mod consumers;
@@ -28,7 +28,7 @@ use crate::error::GroupError;
 use crate::group::{Group, Groups, Protocol, get_or_insert};
 use crate::history;
 use crate::load::Loader;
-use crate::offsets::ExpiryLog;
+use crate::offsets::{ExpiryLog, Growth};
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::Reply;
@@ -67,6 +67,7 @@ pub struct GroupShard {
     deleted_while_loading: BTreeSet<String>,
     /// The stamp of the latest rewind for which members were fenced (H-10).
     seen_rewind: i64,
+    growth: Growth,
     expiry_log: ExpiryLog,
 }
 
@@ -99,6 +100,7 @@ impl GroupShard {
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
             seen_rewind: 0,
+            growth: Growth::default(),
             expiry_log: ExpiryLog::default(),
         }
     }
@@ -112,7 +114,7 @@ impl GroupShard {
         let mut effects = self.unload();
         self.phase = Phase::Active;
         self.staged.resume_after(loader.position());
-        self.groups = loader.finish();
+        (self.groups, self.growth) = loader.finish();
         self.find_open_transactions();
         self.timers.set(
             TimerKey::OffsetExpiry,
@@ -133,16 +135,16 @@ impl GroupShard {
             group.flush(&mut context);
         }
         self.remove_offsets_of(&deleted, now_ms, &mut effects);
-        self.follow_rewinds(true, now_ms, &mut effects);
+        self.follow_cluster(true, now_ms, &mut effects);
         self.finish(effects)
     }
 
-    /// Like [`Self::set_cluster`], and applies the view's rewinds at once.
+    /// Like [`Self::set_cluster`], and applies the view's rewinds and added partitions at once.
     pub fn follow(&mut self, cluster: Arc<dyn Cluster>, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
         self.set_cluster(cluster);
-        self.follow_rewinds(false, now_ms, &mut effects);
+        self.follow_cluster(false, now_ms, &mut effects);
         self.finish(effects)
     }
 
@@ -151,11 +153,18 @@ impl GroupShard {
         self.cluster.version()
     }
 
+    fn follow_cluster(&mut self, is_loaded: bool, now_ms: i64, effects: &mut Effects) {
+        if self.phase == Phase::Active {
+            self.follow_rewinds(is_loaded, now_ms, effects);
+            self.with_growth(now_ms, effects, Growth::follow);
+        }
+    }
+
     /// Fences the members that read rewound topics. An undeleted topic rewinds too, and gets its offsets back.
     fn follow_rewinds(&mut self, is_loaded: bool, now_ms: i64, effects: &mut Effects) {
         let rewound = self.cluster.rewound_after(self.seen_rewind);
         let stamps = rewound.iter().map(|id| self.cluster.last_rewind(*id));
-        let Some(stamp) = stamps.max().filter(|_| self.phase == Phase::Active) else {
+        let Some(stamp) = stamps.max() else {
             return;
         };
         self.seen_rewind = stamp;
@@ -176,9 +185,17 @@ impl GroupShard {
     pub fn handle(&mut self, id: RequestId, request: Request, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        self.follow_rewinds(false, now_ms, &mut effects);
+        self.follow_cluster(false, now_ms, &mut effects);
         match self.precheck(&request) {
             Some(reply) => effects.reply(id, reply),
+            None if self.growth.has_new_topic(&request, &*self.cluster) => {
+                let group_id = request.group_id().to_owned();
+                self.dispatch(id, request, now_ms, &mut effects);
+                self.with_growth(now_ms, &mut effects, |growth, groups, context| {
+                    growth.track(groups.get(&*group_id), context.cluster);
+                    growth.store(groups, context);
+                });
+            }
             None => self.dispatch(id, request, now_ms, &mut effects),
         }
         self.finish(effects)
@@ -313,6 +330,18 @@ impl GroupShard {
         (&mut self.groups, context)
     }
 
+    fn with_growth(
+        &mut self,
+        now_ms: i64,
+        effects: &mut Effects,
+        run: impl FnOnce(&mut Growth, &mut Groups, &mut Context<'_>),
+    ) {
+        let mut growth = std::mem::take(&mut self.growth);
+        let (groups, mut context) = self.split(now_ms, effects);
+        run(&mut growth, groups, &mut context);
+        self.growth = growth;
+    }
+
     /// Calls `run` on the group if it exists. Afterwards, stores its changes, starts its next action,
     /// and removes a group that holds no state.
     fn with_group<T>(
@@ -402,6 +431,7 @@ impl Machine for GroupShard {
         }
         self.timers.clear();
         self.actions.clear();
+        self.growth = Growth::default();
         self.open_transactions.clear();
         self.deleted_while_loading.clear();
         self.phase = Phase::NotCoordinator;
@@ -440,6 +470,7 @@ impl Machine for GroupShard {
                 TimerKey::Action(id) => {
                     self.with_group(&id, now_ms, &mut effects, |_, _| ());
                 }
+                TimerKey::Growth => self.with_growth(now_ms, &mut effects, Growth::store),
                 TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
             }
         }

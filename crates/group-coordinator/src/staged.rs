@@ -33,6 +33,8 @@ pub(crate) enum Change {
     EmptyGeneration { group: Arc<str> },
     /// A batch of the group's writer, which holds the waiting responses.
     Round { group: Arc<str> },
+    /// Starts of added partitions, and partition counts (G-65). No request waits for them.
+    Growth,
     /// An offset commit (G-53).
     Commit {
         group: Arc<str>,
@@ -137,6 +139,7 @@ impl Change {
             | Self::Assignment { .. }
             | Self::StaticRejoin { .. }
             | Self::Round { .. }
+            | Self::Growth
             | Self::EmptyGeneration { .. } => None,
         }
     }

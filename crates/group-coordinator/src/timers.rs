@@ -22,6 +22,8 @@ pub(crate) enum TimerKey {
     Rewrite(Arc<str>),
     /// End of the pause after a failed order of a share group.
     Action(Arc<str>),
+    /// The next attempt to store the starts of added partitions.
+    Growth,
     /// Next scan for expired offsets.
     OffsetExpiry,
 }

@@ -1,5 +1,6 @@
-//! OffsetFetch (9), for one or more groups. Rules: G-55 … G-58.
+//! OffsetFetch (9), for one or more groups. Rules: G-55 … G-58, G-65.
 
+mod starts;
 mod topic_ids;
 
 use std::collections::{HashMap, HashSet};
@@ -26,7 +27,7 @@ pub(crate) async fn handle(
     request: OffsetFetchRequest,
 ) -> OffsetFetchResponse {
     if context.version() >= 8 {
-        return fetch_groups(context, request);
+        return fetch_groups(context, request).await;
     }
     let topics = request.topics.as_ref().map(|list| {
         let list = list.iter().map(|t| (t.name.as_str(), &t.partition_indexes));
@@ -38,7 +39,7 @@ pub(crate) async fn handle(
         require_stable: context.version() >= 7 && request.require_stable,
         member: None,
     };
-    match fetch(context, &query) {
+    match fetch(context, &query).await {
         Ok(fetched) => OffsetFetchResponse::default()
             .with_topics(single_group_topics(context.version(), fetched)),
         Err(code) => single_group_error(context.version(), code, topics),
@@ -46,7 +47,10 @@ pub(crate) async fn handle(
 }
 
 /// Handles version 8 and later.
-fn fetch_groups(context: &RequestContext, mut request: OffsetFetchRequest) -> OffsetFetchResponse {
+async fn fetch_groups(
+    context: &RequestContext,
+    mut request: OffsetFetchRequest,
+) -> OffsetFetchResponse {
     let topic_ids = (context.version() >= MIN_TOPIC_ID_VERSION).then(|| TopicIds::new(context));
     let unknown: Vec<_> = (request.groups.iter_mut())
         .map(|g| topic_ids.as_ref().zip(g.topics.as_mut()))
@@ -57,7 +61,8 @@ fn fetch_groups(context: &RequestContext, mut request: OffsetFetchRequest) -> Of
     let groups = distinct(request.groups.iter().enumerate(), |(at, g)| {
         (g.group_id.as_str(), g.topics.as_ref().map(|_| *at))
     });
-    let groups = groups.map(|(at, g)| {
+    let mut responses = Vec::new();
+    for (at, g) in Vec::from_iter(groups) {
         let topics = g.topics.as_ref().map(|list| {
             let list = list.iter().map(|t| (t.name.as_str(), &t.partition_indexes));
             unseen(&mut seen, &g.group_id, list)
@@ -70,13 +75,13 @@ fn fetch_groups(context: &RequestContext, mut request: OffsetFetchRequest) -> Of
             require_stable: request.require_stable,
             member: is_member.then(|| (member_id.to_owned(), g.member_epoch)),
         };
-        let mut fetched = group(context, &query);
+        let mut fetched = group(context, &query).await;
         if let Some(topic_ids) = &topic_ids {
             topic_ids.identify(&mut fetched, &unknown[at]);
         }
-        fetched
-    });
-    OffsetFetchResponse::default().with_groups(groups.collect())
+        responses.push(fetched);
+    }
+    OffsetFetchResponse::default().with_groups(responses)
 }
 
 /// A topic's offsets, and the error that applies to all of them.
@@ -84,9 +89,12 @@ type Fetched = (FetchedTopic, Option<ErrorCode>);
 
 /// Returns the offsets. A topic that the client may not describe gets an error if the request names
 /// it, and is omitted otherwise.
-fn fetch(context: &RequestContext, query: &OffsetFetchQuery) -> Result<Vec<Fetched>, ErrorCode> {
+async fn fetch(
+    context: &RequestContext,
+    query: &OffsetFetchQuery,
+) -> Result<Vec<Fetched>, ErrorCode> {
     context.require(Describe, Resource::group(&query.group_id))?;
-    let fetched = context.broker.groups.fetch_offsets(query);
+    let fetched = starts::fetch_current(&context.broker, query).await;
     let mut topics = fetched.map_err(error_codes::for_offset_fetch)?;
     if query.topics.is_none() {
         topics.retain(|topic| context.may_quietly(Describe, Resource::topic(&topic.name)));
@@ -106,7 +114,12 @@ fn fetch(context: &RequestContext, query: &OffsetFetchQuery) -> Result<Vec<Fetch
         }
         (topic, denial)
     };
-    Ok(topics.into_iter().map(authorize).collect())
+    let mut topics: Vec<Fetched> = topics.into_iter().map(authorize).collect();
+    let allowed = topics.iter_mut().filter(|(_, denial)| denial.is_none());
+    let mut allowed = Vec::from_iter(allowed.map(|(topic, _)| topic));
+    let resolved = starts::resolve(&context.broker, query, &mut allowed).await;
+    resolved.map_err(error_codes::for_offset_fetch)?;
+    Ok(topics)
 }
 
 /// The partitions that are already in the response, by group and topic.
@@ -182,9 +195,9 @@ fn single_group_error(
     OffsetFetchResponse::default().with_topics(topics.collect())
 }
 
-fn group(context: &RequestContext, query: &OffsetFetchQuery) -> OffsetFetchResponseGroup {
+async fn group(context: &RequestContext, query: &OffsetFetchQuery) -> OffsetFetchResponseGroup {
     let out = OffsetFetchResponseGroup::default().with_group_id(text(&query.group_id).into());
-    let fetched = match fetch(context, query) {
+    let fetched = match fetch(context, query).await {
         Ok(fetched) => fetched,
         Err(code) => return out.with_error_code(code.code()),
     };

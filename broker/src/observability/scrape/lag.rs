@@ -22,8 +22,8 @@ use strandline_types::{BrokerId, Offset, TopicId};
 use crate::broker::Broker;
 use crate::cluster::peers::Peers;
 use crate::observability::scrape::detail::Detail;
-pub(crate) use crate::observability::scrape::lag::leader::high_watermarks;
-use crate::observability::scrape::lag::leader::{Leader, Question};
+use crate::observability::scrape::lag::leader::{Bound, Leader, Question};
+pub(crate) use crate::observability::scrape::lag::leader::{high_watermarks, log_start_offsets};
 pub(crate) use crate::observability::scrape::lag::positions::{Group, Position};
 
 /// How long a timestamp is reused. Retention or compaction may remove its record in the meantime.
@@ -108,7 +108,7 @@ impl LagReader {
         wanted: Vec<Question>,
     ) -> HashMap<GroupPosition, Report> {
         let now = leader.broker.clock.monotonic();
-        let ends = leader.high_watermarks(&wanted).await;
+        let ends = leader.offsets(&wanted, Bound::HighWatermark).await;
         let mut reports = HashMap::new();
         let mut lagging = Vec::new();
         for (mut question, end) in wanted.into_iter().zip(ends) {

@@ -2,12 +2,14 @@
 //!
 //! Rules: G-1, G-7, G-33, G-59.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
 use super::group::ClassicGroup;
 use super::member::Member;
+use crate::query::GroupState;
 use crate::subscription::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
 
 impl ClassicGroup {
@@ -79,6 +81,18 @@ impl ClassicGroup {
     /// Returns the topics that the current generation subscribes to, if they are known.
     pub(crate) fn subscribed(&self) -> Option<&BTreeSet<String>> {
         self.subscribed.as_ref()
+    }
+
+    /// Returns the topics that the members are known to subscribe to, also before their generation begins.
+    pub(crate) fn topics_of_members(&self) -> Cow<'_, BTreeSet<String>> {
+        if let Some(topics) = &self.subscribed
+            && self.state() != GroupState::PreparingRebalance
+        {
+            return Cow::Borrowed(topics);
+        }
+        let members = self.members.values().filter(|_| self.is_consumer());
+        let lists = members.filter_map(|member| subscribed_topics(&member.protocols.first()?.1));
+        Cow::Owned(lists.flatten().collect())
     }
 
     /// Returns true if the group subscribes to `topic`. A consumer group with unknown subscriptions

@@ -101,7 +101,7 @@ impl ConsumerGroup {
             .extend([ConsumerKey::Epoch, ConsumerKey::TargetEpoch]);
     }
 
-    fn subscribed_topics(&self) -> BTreeSet<&str> {
+    pub(crate) fn subscribed_topics(&self) -> BTreeSet<&str> {
         let subscriptions = self.subscriptions.keys();
         subscriptions
             .flat_map(|subscription| self.topics_of(subscription))

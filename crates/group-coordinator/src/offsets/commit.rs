@@ -1,13 +1,14 @@
 //! Validates OffsetCommit and TxnOffsetCommit requests and builds their records.
 //!
-//! Rules: G-50, G-51…G-53, G-54, T-21.
+//! Rules: G-50, G-51…G-53, G-54, G-63, T-21.
 
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::consumer::{ConsumerGroup, Member};
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
-use crate::query::GroupState;
+use crate::offsets::expire::first_commit_ms;
+use crate::query::{FetchedOffset, GroupState};
 use crate::records::{CommittedOffset, OffsetFormat, RecordKey};
 use crate::reply::{OffsetCommitReply, PartitionErrors};
 use crate::request::{OffsetCommitRequest, OffsetCommitTopic, TxnOffsetCommitRequest};
@@ -141,6 +142,7 @@ pub(crate) struct CommitPlan {
 /// Turns the topics of a validated request into records.
 pub(crate) fn plan(
     group_id: &str,
+    group: Option<&Group>,
     topics: Vec<OffsetCommitTopic>,
     retention_time_ms: Option<i64>,
     config: &GroupConfig,
@@ -149,6 +151,7 @@ pub(crate) fn plan(
 ) -> CommitPlan {
     let expire_timestamp_ms = retention_time_ms.map(|ms| now_ms.saturating_add(ms));
     let format = cluster.offset_format();
+    let first_commit_ms = first_commit_ms(group, now_ms);
     let mut plan = CommitPlan {
         records: Vec::new(),
         offsets: Vec::new(),
@@ -159,6 +162,8 @@ pub(crate) fn plan(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let index = partition.partition;
+            // The source of an import does not say when the group has committed.
+            let is_copied = partition.leader_epoch == FetchedOffset::COPIED_EPOCH;
             let offset = CommittedOffset {
                 offset: partition.offset,
                 leader_epoch: partition.leader_epoch,
@@ -168,6 +173,9 @@ pub(crate) fn plan(
                 expire_timestamp_ms: expire_timestamp_ms.filter(|_| seen_rewind == 0),
                 topic_id: topic.id,
                 seen_rewind,
+                // A value without a topic id has no tags.
+                first_commit_ms: first_commit_ms.filter(|_| !is_copied && topic.id.is_some()),
+                is_start: false,
             };
             let error = if offset.metadata.len() > config.offset_metadata_max_bytes {
                 Some(GroupError::OffsetMetadataTooLarge)

@@ -1,10 +1,14 @@
 //! Finds the committed offsets whose retention has expired.
 //!
-//! Every offset stays for `offsets.retention.minutes`. In a new cluster, it is then *extended* to the
-//! retention of its topic. Only extended offsets count towards the limit on memory, so no number of
-//! groups shortens the first period.
+//! Every offset stays for `offsets.retention.minutes`. It is then *extended* to the retention of its
+//! topic. Only extended offsets count towards the limit on memory, so no number of groups shortens the
+//! first period.
 //!
-//! Rules: G-60, G-63, X-18.
+//! A program that takes a new group id for each run commits within a short time, and never again. So
+//! the groups whose commits all fell within one day go first. Only their offsets have the time of the
+//! first commit. Any other group is *recurring*, also if an older release has written its offsets.
+//!
+//! Rules: G-60, G-63, G-65, X-18.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,8 +20,9 @@ use crate::offsets::OffsetResolver;
 use crate::query::{FetchedOffset, GroupState};
 use crate::records::CommittedOffset;
 
+const DAY_MS: i64 = 86_400_000;
 /// No offset is extended beyond 400 days.
-const MAX_EXTENDED_MS: i64 = 400 * 86_400_000;
+const MAX_EXTENDED_MS: i64 = 400 * DAY_MS;
 /// The measured memory of a group, of each of its topics, and of each offset, without their texts.
 const GROUP_BYTES: usize = 1_500;
 const TOPIC_BYTES: usize = 1_500;
@@ -34,6 +39,7 @@ pub(crate) struct Overdue {
     extended_bytes: usize,
     /// The last use of any extended offset.
     idle_since_ms: i64,
+    is_recurring: bool,
 }
 
 /// One scan for expired offsets.
@@ -72,7 +78,14 @@ impl<'a> ExpiryScan<'a> {
         let Some(usage) = usage(group) else {
             return found;
         };
-        for (topic, partition, offset) in group.offsets.committed() {
+        let mut last_commits = BTreeMap::new();
+        for (topic, partition, stored) in group.offsets.committed() {
+            found.is_recurring |= !stored.is_start && stored.first_commit_ms.is_none();
+            // A start lasts as long as the group's other offsets in its topic.
+            let last_commit = stored.is_start.then(|| {
+                *(last_commits.entry(topic)).or_insert_with(|| group.offsets.last_commit(topic))
+            });
+            let offset = last_commit.flatten().unwrap_or(stored);
             let is_in_use = || {
                 OffsetResolver::is_parked(topic)
                     || usage.has_known_topics && group.is_subscribed_to(topic)
@@ -91,7 +104,7 @@ impl<'a> ExpiryScan<'a> {
             let used_ms = offset.commit_timestamp_ms.max(later_ms);
             // The retention that a client has asked for is final (G-54).
             if offset.expire_timestamp_ms.is_none() && self.is_extended(topic, used_ms) {
-                found.extend(group, topic, partition, offset);
+                found.extend(group, topic, partition, stored);
                 found.idle_since_ms = found.idle_since_ms.max(used_ms);
             } else {
                 found.expired.push((Arc::clone(topic), partition));
@@ -149,13 +162,14 @@ impl Overdue {
     }
 }
 
-/// Lets the extended offsets of the longest-idle groups expire, until the others fit into `max_bytes`.
+/// Lets extended offsets expire until the others fit into `max_bytes`. Recurring groups go last. Within
+/// each kind, the longest-idle groups go first.
 pub(crate) fn apply_limit(groups: &mut [Overdue], max_bytes: usize) {
     let extended = groups.iter_mut().filter(|group| !group.extended.is_empty());
-    let mut newest_first: Vec<_> = extended.collect();
-    newest_first.sort_by_key(|group| Reverse(group.idle_since_ms));
+    let mut by_priority: Vec<_> = extended.collect();
+    by_priority.sort_by_key(|group| Reverse((group.is_recurring, group.idle_since_ms)));
     let mut bytes = 0_usize;
-    for group in newest_first {
+    for group in by_priority {
         // A job that reads thousands of partitions must not displace itself and all older groups.
         bytes = bytes.saturating_add(group.extended_bytes.min(max_bytes.div_ceil(2)));
         if bytes > max_bytes {
@@ -165,11 +179,25 @@ pub(crate) fn apply_limit(groups: &mut [Overdue], max_bytes: usize) {
     }
 }
 
+/// Returns the [`CommittedOffset::first_commit_ms`] of a commit at this time. Each commit passes the time
+/// on, so it outlasts compaction.
+pub(super) fn first_commit_ms(group: Option<&Group>, now_ms: i64) -> Option<i64> {
+    let mut offsets = group
+        .into_iter()
+        .flat_map(|group| group.offsets.committed());
+    let first_ms = match offsets.find(|(.., offset)| !offset.is_start) {
+        Some((.., earlier)) => earlier.first_commit_ms?,
+        None => now_ms,
+    };
+    (now_ms.saturating_sub(first_ms) <= DAY_MS).then_some(first_ms)
+}
+
 /// Returns the time of the group's last commit, or at which its last member left, if it has no members.
 pub(crate) fn idle_since_ms(group: &Group) -> Option<i64> {
     let usage = usage(group).filter(|_| group.member_count() == 0)?;
-    let offsets = group.offsets.committed();
-    let last_commit_ms = offsets.map(|(.., offset)| offset.commit_timestamp_ms).max();
+    let topics = group.offsets.topics();
+    let offsets = topics.filter_map(|topic| group.offsets.last_commit(topic));
+    let last_commit_ms = offsets.map(|offset| offset.commit_timestamp_ms).max();
     last_commit_ms.max(usage.empty_since_ms)
 }
 

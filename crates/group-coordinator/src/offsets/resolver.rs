@@ -5,6 +5,7 @@
 //! offset with an older stamp is read.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, ProducerId, TopicId};
@@ -104,6 +105,23 @@ impl<'a> OffsetResolver<'a> {
         all.map(move |(key, partition, offset)| {
             (key, partition, offset, self.lowered(key, partition, offset))
         })
+    }
+
+    /// Returns the topics that have an offset, or a commit in progress. Some may be deleted.
+    pub(crate) fn topic_ids(self) -> BTreeSet<TopicId> {
+        let mut ids = BTreeSet::new();
+        for (key, slots) in &self.offsets.topics {
+            let named = self.cluster.topic(key).map(|(id, _)| id);
+            for slot in slots.values() {
+                let committed = slot.committed.iter().map(|(_, offset)| offset);
+                let offsets = committed.chain(slot.pending.values());
+                // A negative offset means "none".
+                let offsets = offsets.filter(|offset| offset.offset >= 0);
+                ids.extend(offsets.filter_map(|offset| offset.topic_id.or(named)));
+                ids.extend(named.filter(|_| slot.in_flight > 0));
+            }
+        }
+        ids
     }
 
     /// Returns true if the key has an offset that a topic needs now, or after its undelete.

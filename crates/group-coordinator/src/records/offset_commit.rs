@@ -3,7 +3,7 @@
 //! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue and writes the one that
 //! [`OffsetFormat`] selects. See [`CommittedOffset::encode`] for the exceptions.
 //!
-//! Rules: G-53, G-54, G-61.
+//! Rules: G-53, G-54, G-61, G-63, G-65.
 
 use bytes::Bytes;
 use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, TopicId};
@@ -15,15 +15,17 @@ const NO_EXPIRY_MS: i64 = -1;
 const TOPIC_ID_TAG: u32 = 0;
 /// Far above Kafka's tags.
 const REWIND_TAG: u32 = 10_000;
+const FIRST_COMMIT_TAG: u32 = 10_001;
+const START_TAG: u32 = 10_002;
 
-/// How a value stores the topic id and the rewind stamp.
+/// How a value stores the topic id and our own fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetFormat {
     /// As tagged fields of version 4, which every release reads.
     Version4,
     /// As the same tagged fields after a value of version 1 or 3. Programs for Kafka 3 that read
     /// `__consumer_offsets`, such as Burrow, reject version 4, and ignore further bytes.
-    /// So does release 0.5.0, which would lose both fields.
+    /// So does release 0.5.0, which would lose these fields.
     TrailingTags,
 }
 
@@ -44,6 +46,11 @@ pub struct CommittedOffset {
     pub topic_id: Option<TopicId>,
     /// The stamp of the topic's latest rewind at the commit, or 0 (H-10).
     pub seen_rewind: i64,
+    /// The time of the group's first commit, if this commit is known to be within a day of it (G-63).
+    pub first_commit_ms: Option<i64>,
+    /// Whether no client has committed this offset, which stands for the first remaining record of an
+    /// added partition (G-65).
+    pub is_start: bool,
 }
 
 impl CommittedOffset {
@@ -71,11 +78,18 @@ impl CommittedOffset {
         if let Some(topic_id) = self.topic_id.filter(|_| has_tags) {
             writer.set_flexible(true);
             let stamp = self.seen_rewind.to_be_bytes();
-            let tags = [
-                (TOPIC_ID_TAG, &topic_id.0.as_bytes()[..]),
-                (REWIND_TAG, &stamp),
-            ];
-            writer.tags(&tags[..1 + usize::from(self.seen_rewind != 0)]);
+            let first_commit = self.first_commit_ms.map(i64::to_be_bytes);
+            let mut tags = vec![(TOPIC_ID_TAG, &topic_id.0.as_bytes()[..])];
+            if self.seen_rewind != 0 {
+                tags.push((REWIND_TAG, &stamp));
+            }
+            if let Some(time) = &first_commit {
+                tags.push((FIRST_COMMIT_TAG, time));
+            }
+            if self.is_start {
+                tags.push((START_TAG, &[]));
+            }
+            writer.tags(&tags);
         }
         Ok(writer.finish())
     }
@@ -106,11 +120,15 @@ impl CommittedOffset {
         }
         let mut topic_id = Uuid::nil();
         let mut seen_rewind = 0;
+        let mut first_commit_ms = None;
+        let mut is_start = false;
         reader.each_tag(|tag, field| {
-            if tag == TOPIC_ID_TAG {
-                topic_id = Uuid::from_bytes(field.array("topic id")?);
-            } else if tag == REWIND_TAG {
-                seen_rewind = field.i64("rewind stamp")?;
+            match tag {
+                TOPIC_ID_TAG => topic_id = Uuid::from_bytes(field.array("topic id")?),
+                REWIND_TAG => seen_rewind = field.i64("rewind stamp")?,
+                FIRST_COMMIT_TAG => first_commit_ms = Some(field.i64("first commit")?),
+                START_TAG => is_start = true,
+                _ => {}
             }
             Ok(())
         })?;
@@ -122,6 +140,8 @@ impl CommittedOffset {
             expire_timestamp_ms: (expires != NO_EXPIRY_MS).then_some(expires),
             topic_id: (!topic_id.is_nil()).then_some(TopicId(topic_id)),
             seen_rewind,
+            first_commit_ms,
+            is_start,
         })
     }
 }
@@ -140,6 +160,8 @@ mod tests {
             expire_timestamp_ms: None,
             topic_id: None,
             seen_rewind: 0,
+            first_commit_ms: None,
+            is_start: false,
         }
     }
 
@@ -256,6 +278,29 @@ mod tests {
             let truncated = CommittedOffset::decode(&golden[..len]);
             assert!(truncated.is_err(), "{len} bytes");
         }
+    }
+
+    // G-63, G-65
+    #[test]
+    fn the_first_commit_and_a_start_are_tags() {
+        let plain = sample().encode(TrailingTags).unwrap();
+        let value = CommittedOffset {
+            topic_id: Some(TopicId(Uuid::from_bytes([7; 16]))),
+            first_commit_ms: Some(1_000),
+            is_start: true,
+            ..sample()
+        };
+        let golden = [
+            &plain[..],
+            b"\x03\x00\x10",
+            &[7; 16],
+            b"\x91\x4e\x08",
+            COMMITTED_AT,
+            b"\x92\x4e\x00",
+        ]
+        .concat();
+        assert_eq!(value.encode(TrailingTags).unwrap().as_ref(), golden);
+        assert_eq!(CommittedOffset::decode(&golden), Ok(value));
     }
 
     // G-61: without the topic id, an undelete could not return the offset.

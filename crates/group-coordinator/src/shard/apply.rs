@@ -49,6 +49,9 @@ impl GroupShard {
                     group.continue_round(result, context);
                 });
             }
+            Change::Growth => self.with_growth(now_ms, effects, |growth, groups, context| {
+                growth.on_append_result(result.is_ok(), groups, context);
+            }),
             Change::Commit { group, commit } => {
                 self.finish_commit(&group, token, *commit, result, now_ms, effects);
             }

@@ -11,7 +11,7 @@ use crate::error::GroupError;
 use crate::group::{Group, Protocol, get_or_insert};
 use crate::history;
 use crate::offsets::{
-    self, CommitPlan, ExpiryCause, ExpiryScan, OffsetResolver, Overdue, tombstones,
+    self, CommitPlan, ExpiryCause, ExpiryScan, Growth, OffsetResolver, Overdue, tombstones,
 };
 use crate::query::GroupState;
 use crate::reply::Effects;
@@ -48,6 +48,7 @@ impl GroupShard {
             reply,
         } = offsets::plan(
             &group_id,
+            group,
             topics,
             retention_ms,
             &self.config,
@@ -213,6 +214,7 @@ impl GroupShard {
             remove_expired(group, &mut context, &overdue.expired);
         }
         groups.retain(|_, group| !group.is_vacant());
+        self.with_growth(now_ms, effects, Growth::drop_unused);
     }
 
     /// Returns one result for each group, in the order of the groups.

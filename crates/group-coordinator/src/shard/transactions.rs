@@ -41,6 +41,7 @@ impl GroupShard {
             reply,
         } = offsets::plan(
             &group_id,
+            group,
             request.topics,
             None,
             &self.config,

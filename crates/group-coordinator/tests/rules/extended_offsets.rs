@@ -1,10 +1,12 @@
 //! Offsets that last as long as their records (G-63).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strandline_coordinator::AppendBatch;
 use strandline_group_coordinator::{FetchedOffset, GroupConfig, OffsetCommitRequest};
 
-use crate::cluster::{beat, joining, member_commit};
+use crate::cluster::{T, beat, joining, member_commit};
 use crate::harness::{GROUP, Harness, commit, commit_topic, config};
 
 const DAY_MS: i64 = 86_400_000;
@@ -188,4 +190,60 @@ fn a_group_that_is_larger_than_the_limit_displaces_neither_itself_nor_all_others
     harness.commit(commit_for("large", "t", 1_000));
     harness.run_for(30 * DAY_MS);
     assert_eq!(groups(&harness), ["large", "small"]);
+}
+
+/// Commits with a topic id, as the broker does.
+fn run_job(harness: &mut Harness, group_id: &str) {
+    let mut request = commit_for(group_id, "t", 1);
+    request.topics[0].id = Some(T);
+    harness.commit(request);
+}
+
+/// Keeps the last record of each key, and moves the coordinator.
+fn compact_and_fail_over(harness: &mut Harness) {
+    let records = harness.log.iter().map(|it| (it.key.clone(), it.clone()));
+    let last = BTreeMap::from_iter(records);
+    harness.batches = vec![AppendBatch::Records(last.into_values().collect())];
+    harness.fail_over();
+}
+
+#[test]
+fn groups_whose_commits_all_fell_within_one_day_go_first() {
+    let mut harness = limited();
+    // An older release stores no time of the first commit. Neither does a commit without a topic id.
+    harness.commit(commit_for("older", "t", 1));
+    run_job(&mut harness, "older");
+    // No two successive commits are a day apart.
+    for _ in 0..3 {
+        run_job(&mut harness, "recurring");
+        harness.run_for(DAY_MS * 2 / 3);
+        compact_and_fail_over(&mut harness);
+    }
+    for name in ["once-1", "once-2", "once-3"] {
+        for _ in 0..2 {
+            run_job(&mut harness, name);
+            harness.run_for(DAY_MS * 2 / 3);
+            compact_and_fail_over(&mut harness);
+        }
+    }
+    harness.run_for(30 * DAY_MS);
+    assert_eq!(groups(&harness), ["older", "once-3", "recurring"]);
+}
+
+#[test]
+fn an_imported_group_is_recurring_and_a_growth_makes_no_group_so() {
+    let mut harness = limited();
+    let mut copy = commit_for("imported", "t", 1);
+    copy.topics[0].id = Some(T);
+    copy.topics[0].partitions[0].leader_epoch = FetchedOffset::COPIED_EPOCH;
+    harness.commit(copy);
+    for name in ["once-1", "once-2", "once-3"] {
+        harness.run_for(DAY_MS);
+        run_job(&mut harness, name);
+    }
+    harness.run_for(2 * DAY_MS);
+    harness.set_topic("t", 2);
+    harness.fail_over();
+    harness.run_for(30 * DAY_MS);
+    assert_eq!(groups(&harness), ["imported", "once-2", "once-3"]);
 }

@@ -8,6 +8,7 @@ mod consumer_storage;
 mod consumers;
 mod extended_offsets;
 mod groups;
+mod growth;
 mod harness;
 mod join;
 mod late;

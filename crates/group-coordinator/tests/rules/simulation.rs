@@ -238,6 +238,14 @@ impl World {
         }
     }
 
+    /// Returns the added partitions in which the group has not committed (G-65).
+    fn starts(&self) -> Vec<(String, i32)> {
+        let topics = self.h.cluster.topics.iter();
+        let all = topics.flat_map(|(name, (_, count))| (0..*count).map(move |index| (name, index)));
+        let starts = all.filter(|(name, index)| self.h.fetch(name, *index).is_start);
+        starts.map(|(name, index)| (name.clone(), index)).collect()
+    }
+
     fn check_convergence(&self) {
         let members = || self.members.iter().flatten();
         let mut wanted = BTreeSet::<(TopicId, i32)>::new();
@@ -281,8 +289,11 @@ fn run(seed: u64) -> World {
     world.h.commit_all();
     world.collect_commits();
     let group = world.h.shard.describe_consumer_group(GROUP);
+    let starts = world.starts();
     world.fail_over();
     assert_eq!(world.h.shard.describe_consumer_group(GROUP), group);
+    assert_eq!(world.starts(), starts);
+    world.seen.extend(starts.first().map(|_| "a start".into()));
     world
 }
 
@@ -291,6 +302,7 @@ fn random_histories_keep_the_promises() {
     let mut seen = BTreeSet::new();
     strandline_simulation::for_each_seed(80, |seed| seen.extend(run(seed).seen));
     for event in [
+        "a start",
         "downgrade",
         "UnknownMemberId",
         "UnreleasedInstanceId",

@@ -1,13 +1,15 @@
-//! Asks the leader of some partitions for high watermarks and timestamps. It may be this broker.
+//! Asks the leader of some partitions for their bounds and for timestamps. It may be this broker.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_hosting::{FirstUnread, Partition};
+use strandline_hosting::{FirstUnread, Partition, reads};
 use strandline_metadata::TopicImage;
-use strandline_types::{BrokerId, Offset, TopicId};
+use strandline_types::{
+    BrokerId, IsolationLevel, ListOffsetsTimestamp, NO_PARTITION_LEADER_EPOCH, Offset, TopicId,
+};
 use strandline_wire::messages::TopicName;
 use strandline_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -24,12 +26,39 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const LIST_OFFSETS_VERSION: i16 = 8;
 /// The timestamp that requests the high watermark.
 const LATEST: i64 = -1;
+/// The timestamp that requests the log start offset.
+const EARLIEST: i64 = -2;
+
+/// An end of a partition, as consumers see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Bound {
+    LogStart,
+    HighWatermark,
+}
 
 /// Returns the high watermarks of sorted partitions, except those whose leader does not respond.
 pub(crate) async fn high_watermarks(
     broker: &Broker,
     peers: &Peers,
     partitions: &[(TopicId, i32)],
+) -> HashMap<(TopicId, i32), Offset> {
+    ask_leaders(broker, peers, partitions, Bound::HighWatermark).await
+}
+
+/// Like [`high_watermarks`], for the log start offsets.
+pub(crate) async fn log_start_offsets(
+    broker: &Broker,
+    peers: &Peers,
+    partitions: &[(TopicId, i32)],
+) -> HashMap<(TopicId, i32), Offset> {
+    ask_leaders(broker, peers, partitions, Bound::LogStart).await
+}
+
+async fn ask_leaders(
+    broker: &Broker,
+    peers: &Peers,
+    partitions: &[(TopicId, i32)],
+    bound: Bound,
 ) -> HashMap<(TopicId, i32), Offset> {
     let image = broker.image();
     let mut by_leader: BTreeMap<BrokerId, Vec<Question>> = BTreeMap::new();
@@ -46,7 +75,7 @@ pub(crate) async fn high_watermarks(
     }
     let calls = by_leader.into_iter().map(|(id, questions)| async move {
         let ends = Leader { broker, peers, id }
-            .high_watermarks(&questions)
+            .offsets(&questions, bound)
             .await;
         questions.into_iter().zip(ends)
     });
@@ -73,19 +102,51 @@ pub(super) struct Leader<'a> {
 }
 
 impl Leader<'_> {
-    pub(super) async fn high_watermarks(&self, questions: &[Question]) -> Vec<Option<Offset>> {
+    pub(super) async fn offsets(
+        &self,
+        questions: &[Question],
+        bound: Bound,
+    ) -> Vec<Option<Offset>> {
+        if self.id != self.broker.node_id {
+            let responses = self.call(questions, bound, |_, partition| partition).await;
+            return responses.into_iter().map(|r| Some(r?.offset)).collect();
+        }
+        match bound {
+            Bound::LogStart => join_all(questions.iter().map(|it| self.own_log_start(it))).await,
+            Bound::HighWatermark => self.own_high_watermarks(questions),
+        }
+    }
+
+    async fn own_log_start(&self, question: &Question) -> Option<Offset> {
+        let broker = self.broker;
+        let wanted = ListOffsetsTimestamp::Earliest;
+        let isolation = IsolationLevel::ReadCommitted;
+        let found = if let Some(replay) = broker.replay() {
+            let partition = replay.partition(&question.topic, question.partition).ok()?;
+            let lookup = partition.list_offset(NO_PARTITION_LEADER_EPOCH, wanted, isolation);
+            broker.clock.timeout(TIMEOUT, Box::pin(lookup)).await.ok()?
+        } else {
+            let partition = broker
+                .replicas
+                .by_id(question.topic.id(), question.partition)
+                .ok()?;
+            Box::pin(reads::list_offset(
+                &partition, &broker.io, wanted, isolation,
+            ))
+            .await
+        };
+        Some(found.ok()?.offset)
+    }
+
+    fn own_high_watermarks(&self, questions: &[Question]) -> Vec<Option<Offset>> {
         if let Some(replay) = self.broker.replay() {
             let end = |question: &Question| {
                 replay.high_watermark(question.topic.id(), question.partition)
             };
             return questions.iter().map(end).collect();
         }
-        if self.id == self.broker.node_id {
-            let partitions = questions.iter().map(|question| self.local(question));
-            return partitions.map(|p| Some(p?.log.high_watermark())).collect();
-        }
-        let responses = self.call(questions, |_, partition| partition).await;
-        responses.into_iter().map(|r| Some(r?.offset)).collect()
+        let partitions = questions.iter().map(|question| self.local(question));
+        partitions.map(|p| Some(p?.log.high_watermark())).collect()
     }
 
     pub(super) async fn first_unread(&self, questions: &[Question]) -> Vec<Vec<FirstUnread>> {
@@ -96,7 +157,7 @@ impl Leader<'_> {
             let results = self.broker.clock.timeout(TIMEOUT, results).await;
             return results.unwrap_or_default();
         }
-        let responses = self.call(questions, |question, partition| {
+        let responses = self.call(questions, Bound::HighWatermark, |question, partition| {
             let offsets = first_unread::encode_offsets(question.offsets.iter().copied());
             partition.with_unknown_tagged_field(FIRST_UNREAD_TAG, offsets)
         });
@@ -121,12 +182,17 @@ impl Leader<'_> {
     async fn call(
         &self,
         questions: &[Question],
+        bound: Bound,
         extend: impl Fn(&Question, ListOffsetsPartition) -> ListOffsetsPartition,
     ) -> Vec<Option<ListOffsetsPartitionResponse>> {
+        let timestamp = match bound {
+            Bound::LogStart => EARLIEST,
+            Bound::HighWatermark => LATEST,
+        };
         let partition = |question: &Question| {
             let partition = ListOffsetsPartition::default()
                 .with_partition_index(question.partition)
-                .with_timestamp(LATEST);
+                .with_timestamp(timestamp);
             extend(question, partition)
         };
         let topics = questions.chunk_by(|a, b| a.topic.id() == b.topic.id());
@@ -138,6 +204,8 @@ impl Leader<'_> {
         });
         let request = ListOffsetsRequest::default()
             .with_replica_id((-1).into())
+            // With read_uncommitted, a broker gets the start for followers, which may be lower.
+            .with_isolation_level(i8::from(bound == Bound::LogStart))
             .with_topics(topics.collect())
             .with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
         let response = self
@@ -146,7 +214,7 @@ impl Leader<'_> {
         let topics = match response.await {
             Ok(response) => response.topics,
             Err(error) => {
-                tracing::debug!(leader = %self.id, %error, "cannot list offsets: this scrape omits the consumer lag of the leader's partitions");
+                tracing::debug!(leader = %self.id, %error, "cannot list the offsets of a leader's partitions: their consumer lag and their starts are unknown");
                 return Vec::new();
             }
         };
