@@ -1,5 +1,6 @@
 //! The metadata directory: its lock, its raft id and its `meta.properties` file.
 
+mod privacy;
 mod properties;
 mod raft_id;
 pub(crate) mod settings_marker;
@@ -13,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use strandline_types::{BrokerId, TopicId};
 
+use crate::directory::privacy::Opener;
 use crate::directory::properties::{PROPERTIES, check_cluster_id, parse_properties, write};
 use crate::error::OpenError;
 
@@ -51,6 +53,8 @@ impl Directory {
         }
         fs::create_dir_all(dir).map_err(OpenError::io("create", dir))?;
         let lock = lock(dir)?;
+        // The node reports a failure, in `make_private`.
+        let _ = privacy::close(dir, Opener::Command);
         let found = match fs::read_to_string(&path) {
             Ok(text) => Some(parse_properties(&path, &text, node_id, wanted.clone())?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -91,6 +95,11 @@ impl Directory {
         }
         self.has_kafka_settings = has_kafka_settings;
         Ok(self)
+    }
+
+    /// Closes the directory to all but this user, which must be the node's. Blocks.
+    pub(crate) fn make_private(&self) -> io::Result<()> {
+        privacy::close(&self.path, Opener::Node)
     }
 
     pub(crate) fn has_kafka_settings(&self) -> bool {

@@ -33,7 +33,7 @@ use crate::image::Image;
 use crate::member::Member;
 use crate::options::{ClusterOptions, MetadataOptions};
 use crate::quorum::{StartOptions, open_alone, open_cluster};
-use crate::raft::QuorumState;
+use crate::raft::{Eraser, QuorumState};
 use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CatchUp, CreateAcls,
@@ -46,6 +46,7 @@ use crate::requests::{
 pub struct Metadata {
     directory: Arc<Directory>,
     member: Member,
+    eraser: Arc<Eraser>,
 }
 
 impl Metadata {
@@ -82,7 +83,12 @@ impl Metadata {
         let dir = options.dir;
         let node_id = options.node_id;
         let cluster_id = options.cluster_id;
-        let open = move || Directory::open(&dir, node_id, cluster_id)?.with_settings(is_kafkas);
+        let open = move || {
+            let directory = Directory::open(&dir, node_id, cluster_id)?;
+            // The next attempt reports a failure.
+            let _ = directory.make_private();
+            directory.with_settings(is_kafkas)
+        };
         let directory = tokio::task::spawn_blocking(open)
             .await
             .map_err(OpenError::raft)??;
@@ -99,7 +105,22 @@ impl Metadata {
             None => Member::Voter(open_alone(&start).await?),
             Some(cluster) => open_cluster(&start, cluster).await?,
         };
-        let metadata = Self { directory, member };
+        // The start may have created folders.
+        let opened = Arc::clone(&directory);
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || opened.make_private()).await {
+            tracing::warn!(%error, dir = %directory.path().display(), "other users may read the passwords in the metadata directory: give it to this node's user");
+        }
+        let eraser = Eraser::start(
+            directory.path(),
+            member.files(),
+            member.subscribe(),
+            start.clock,
+        );
+        let metadata = Self {
+            directory,
+            member,
+            eraser: Arc::new(eraser),
+        };
         if let Err(error) = metadata.bootstrap(options.bootstrap_features).await {
             metadata.shutdown().await;
             return Err(error);
@@ -468,7 +489,7 @@ impl Metadata {
     /// Waits for the request in progress and stops the quorum. Then syncs and closes the log and
     /// unlocks the directory. Later requests fail with `Unavailable`.
     pub async fn shutdown(&self) {
-        self.member.shutdown().await;
+        self.eraser.stop(self.member.shutdown()).await;
         self.directory.unlock();
     }
 }

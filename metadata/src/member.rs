@@ -12,7 +12,7 @@ use crate::image::Image;
 use crate::observer::Observer;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
-use crate::raft::{Leadership, QuorumState};
+use crate::raft::{Leadership, LiveFiles, QuorumState};
 use crate::requests::{AnyReply, AnyRequest, Request};
 
 type PendingReply<'a> = BoxFuture<'a, Result<AnyReply, RequestError>>;
@@ -69,6 +69,14 @@ impl Member {
         match self {
             Self::Voter(quorum) => Box::pin(quorum.submit_until_decided(request)),
             Self::Observer(observer) => Box::pin(observer.submit_until_decided(request)),
+        }
+    }
+
+    /// Returns the files that this node writes.
+    pub(crate) fn files(&self) -> LiveFiles {
+        match self {
+            Self::Voter(quorum) => quorum.node.files(),
+            Self::Observer(observer) => observer.files.clone(),
         }
     }
 

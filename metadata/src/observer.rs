@@ -29,7 +29,8 @@ use crate::quorum::messages::Status;
 use crate::quorum::retry::until_decided;
 use crate::quorum::{call_leader, describe_at, fetch_status, remove_voter_at, unless_replaced};
 use crate::raft::{
-    ImageStore, KnownLeader, PULL_WAIT, Published, QuorumState, apply_pull_response, pull_request,
+    ImageStore, KnownLeader, LiveFiles, PULL_WAIT, Published, QuorumState, apply_pull_response,
+    pull_request,
 };
 use crate::requests::{AnyReply, AnyRequest, CatchUp, Request};
 
@@ -54,6 +55,7 @@ pub(crate) struct Observer {
     /// The newest leader that any voter has reported.
     leader: watch::Sender<Option<KnownLeader>>,
     store: Arc<Mutex<ImageStore>>,
+    pub(crate) files: LiveFiles,
     request_timeout: Duration,
 }
 
@@ -90,6 +92,7 @@ impl Observer {
             voters,
             published: Published::new(Arc::new(image)),
             leader: watch::Sender::new(None),
+            files: store.files(),
             store: Arc::new(Mutex::new(store)),
             request_timeout,
         });

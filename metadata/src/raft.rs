@@ -1,7 +1,9 @@
 //! The replicated metadata log and its state machine. This is the only module that uses openraft.
 
 mod encoding;
+mod eraser;
 mod failover;
+mod former_credentials;
 mod log_store;
 mod messages;
 mod network;
@@ -17,6 +19,7 @@ mod types;
 mod voters;
 mod wal;
 
+pub(crate) use eraser::{Eraser, LiveFiles};
 #[cfg(feature = "testing")]
 pub(crate) use messages::{decode_reply, decode_request, encode_reply, encode_request};
 pub(crate) use node::{Leadership, RaftNode, RaftNodeOptions};

@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 use strandline_types::BrokerList;
 
-pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub(crate) use encoding::{decode_records, encode_record, encode_records, find_credentials};
 pub use export::{ExportRecord, KnownCut};
 pub use health::{BrokerHealth, BrokerHealthRecord};
 pub use history::{

@@ -54,6 +54,7 @@ struct Cluster {
     /// Accepts the controller's probes on behalf of all registered brokers. The tests run no broker
     /// processes, so the controller would otherwise fence the brokers.
     brokers: std::net::TcpListener,
+    features: Vec<(String, i16)>,
 }
 
 /// A running voter.
@@ -86,6 +87,7 @@ impl Cluster {
             voters: Vec::new(),
             reserved: BTreeMap::new(),
             brokers: std::net::TcpListener::bind("127.0.0.1:0").unwrap(),
+            features: Vec::new(),
         };
         for id in 1..=3 {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -106,6 +108,7 @@ impl Cluster {
         let mut options = MetadataOptions::new(self.dir(id), BrokerId(id), Arc::new(AnyConfig));
         options.request_timeout = Duration::from_secs(10);
         options.snapshot_entries = 50;
+        options.bootstrap_features.clone_from(&self.features);
         options
     }
 
@@ -176,7 +179,13 @@ impl Cluster {
             rack: None,
             // A restarted broker has the same directory id.
             log_dirs: vec![uuid::Uuid::from_u128(id.unsigned_abs().into())],
-            features: Vec::new(),
+            features: Vec::from_iter(self.features.iter().map(|(name, level)| {
+                strandline_metadata::SupportedFeature {
+                    name: name.clone(),
+                    min: 0,
+                    max: *level,
+                }
+            })),
             fenced: false,
             last_epoch: -1,
             vouches_for: Vec::new(),
@@ -552,5 +561,97 @@ async fn wait_for_voters(nodes: &BTreeMap<i32, Node>, count: usize) {
             assert!(began.elapsed() < Duration::from_secs(20), "{voters:?}");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+    }
+}
+
+/// Returns the files below `dir` that have the text.
+fn files_with(dir: &std::path::Path, text: &str) -> Vec<PathBuf> {
+    let paths = dir.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let found = paths.flat_map(|path| {
+        if path.is_dir() {
+            return files_with(&path, text);
+        }
+        // A running node may have renamed the file.
+        let bytes = std::fs::read(&path).unwrap_or_default();
+        Vec::from_iter(
+            String::from_utf8_lossy(&bytes)
+                .contains(text)
+                .then_some(path),
+        )
+    });
+    found.collect()
+}
+
+async fn await_erasure(dir: &std::path::Path, text: &str) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    let mut polls = tokio::time::interval(Duration::from_millis(20));
+    while let [path, ..] = &files_with(dir, text)[..] {
+        assert!(Instant::now() < deadline, "{path:?} has {text}");
+        polls.tick().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn former_credentials_leave_all_nodes_even_those_that_were_down() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use strandline_metadata::{ChangeImport, ImportRecord, METADATA_VERSION, SourceAccess};
+
+    let start = |password: &str| {
+        let import = ImportRecord {
+            access: Some(SourceAccess(password.to_owned())),
+            ..ImportRecord::default()
+        };
+        ChangeImport::Start(Box::new(import), Vec::new())
+    };
+    let mut cluster = Cluster::new();
+    cluster.features = vec![(METADATA_VERSION.to_owned(), 4)];
+    let mut nodes = cluster.start_all().await;
+    let first = nodes[&1].metadata.clone();
+    first.change_import(start("first-password")).await.unwrap();
+    cluster.register(&first, 1).await;
+    // These bring the password into the snapshots.
+    for number in 0..60 {
+        create(&first, &format!("t{number}")).await.unwrap();
+    }
+    wait_for_topics(&nodes, 60).await;
+    cluster.start(4).await.unwrap().stop().await;
+    nodes.remove(&3).unwrap().stop().await;
+    let aside = cluster.dir(3).join("replaced-7/log");
+    std::fs::create_dir_all(&aside).unwrap();
+    for path in files_with(&cluster.dir(3).join("log"), "first-password") {
+        std::fs::copy(&path, aside.join(path.file_name().unwrap())).unwrap();
+    }
+
+    first.change_import(start("second-password")).await.unwrap();
+    for id in [1, 2] {
+        await_erasure(&cluster.dir(id), "first-password").await;
+    }
+    assert!(!files_with(&cluster.dir(1), "second-password").is_empty());
+    let end = ChangeImport::End {
+        topics: Vec::new(),
+        promotes: false,
+        is_last: true,
+        at_ms: None,
+    };
+    first.change_import(end).await.unwrap();
+    for id in [3, 4] {
+        assert!(!files_with(&cluster.dir(id), "first-password").is_empty());
+        std::fs::set_permissions(cluster.dir(id), std::fs::Permissions::from_mode(0o775)).unwrap();
+        nodes.insert(id, cluster.start(id).await.unwrap());
+        let mode = cluster.dir(id).metadata().unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o700);
+    }
+    await_erasure(cluster.root.path(), "-password").await;
+
+    create(&first, "later").await.unwrap();
+    for (_, node) in nodes {
+        node.stop().await;
+    }
+    let nodes = cluster.start_all().await;
+    wait_for_topics(&nodes, 61).await;
+    for (_, node) in nodes {
+        assert!(node.metadata.image().import().is_none());
+        node.stop().await;
     }
 }

@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::atomic::Ordering;
 
 use strandline_config::Secret;
+use strandline_metadata::SourceAccess;
 use strandline_node::exported_image;
 use strandline_recovery::{
     Catalogue, Cut, ExportedLog, Joins, KeptCuts, ObjectId, RecoveryError, Resume, StoredObject,
@@ -51,6 +52,8 @@ pub(super) struct Newest {
     state: Option<(u64, i64)>,
     /// The metadata's records before their encryption.
     records: Vec<u8>,
+    /// The import's credentials that the metadata holds in encrypted form.
+    credentials: Option<SourceAccess>,
     swept: (u64, i64),
     /// The cut's objects that the last sweep has missed, or that were unreadable since.
     lost: HashSet<ObjectId>,
@@ -296,7 +299,14 @@ impl Exporter<'_> {
         self.catalogue.index_topics(&newest.cut, &cut).await?;
         self.catalogue.commit(&cut).await?;
         own.metrics.cuts.inc();
-        if next.erases {
+        let import = capture
+            .image
+            .import()
+            .filter(|_| config.strandline.recovery_secret.is_some());
+        let credentials = import.and_then(|import| import.access.clone());
+        let drops_credentials = newest.credentials.is_some() && newest.credentials != credentials;
+        newest.credentials = credentials;
+        if next.erases || drops_credentials {
             let delay_ms = config
                 .strandline
                 .tier_delete_delay_ms

@@ -105,6 +105,14 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, DecodeError> {
     Ok(Entry { log_id, payload })
 }
 
+/// Returns the index of an encoded entry and its encoded records, if it has any.
+pub(crate) fn records_of_entry(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    let mut from = Reader::new(bytes);
+    let index = decode_log_id(&mut from).ok()?.index;
+    let has_records = from.u8().ok()? == RECORDS;
+    has_records.then_some((index, from.take(from.remaining()).ok()?))
+}
+
 pub(crate) fn encode_stored_membership(membership: &StoredMembership, out: &mut Writer) {
     encode_opt_log_id(membership.log_id().as_ref(), out);
     encode_membership(membership.membership(), out);

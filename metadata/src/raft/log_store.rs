@@ -23,18 +23,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use crate::error::OpenError;
 use crate::raft::encoding::{decode_entry, encode_entry};
+use crate::raft::former_credentials::{Erased, FormerCredentials, files_in};
 use crate::raft::log_store::index::{Location, Slot};
 use crate::raft::log_store::state::{
-    COMMITTED, ENTRY, PURGE, State, TRUNCATE, VOTE, log_id_body, opt_log_id_body,
+    COMMITTED, PURGE, State, TRUNCATE, VOTE, log_id_body, opt_log_id_body,
 };
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote};
-use crate::raft::wal::{Job, MAX_BODY_LEN, Parsed, Wal, parse_frame};
+use crate::raft::wal::{ENTRY, Job, MAX_BODY_LEN, Parsed, Rewrite, Wal, parse_frame, sync_dir};
+use crate::record::Record;
 
 /// Size limits of the log store. Tests use small values.
 #[derive(Debug, Clone, Copy)]
@@ -68,6 +70,8 @@ struct Shared {
     options: LogStoreOptions,
     state: Mutex<State>,
     wal: Wal,
+    /// Is notified when an entry with an ImportRecord is appended.
+    imports: Notify,
     /// Holds the directory lock. This prevents a second writer if the node is dropped without a
     /// shutdown.
     _lock: Option<Arc<File>>,
@@ -87,6 +91,7 @@ impl LogStore {
                 options,
                 state: Mutex::new(state),
                 wal,
+                imports: Notify::new(),
                 _lock: lock,
             }),
         })
@@ -113,6 +118,34 @@ impl LogStore {
         self.shared.state.lock().appended_bytes
     }
 
+    /// Waits until an entry that may have credentials was appended since the last call.
+    pub(crate) async fn import_appended(&self) {
+        self.shared.imports.notified().await;
+    }
+
+    /// Erases former credentials from the files, including those of purged and truncated entries.
+    pub(crate) async fn erase(&self, former: FormerCredentials) -> io::Result<Erased> {
+        let (sent, received) = oneshot::channel();
+        let rewrite: Rewrite = Box::new(move |dir, last| {
+            let mut copy_of_last = None;
+            let mut erased = Erased::default();
+            let result = files_in(dir).and_then(|paths| {
+                for path in paths {
+                    let copy = former.erase_file(&path, &mut erased)?;
+                    if path == last {
+                        copy_of_last = copy;
+                    }
+                }
+                sync_dir(dir).map(|()| erased)
+            });
+            drop(sent.send(result));
+            copy_of_last
+        });
+        self.shared.wal.submit([Job::Rewrite(rewrite)]);
+        let result = received.await;
+        result.map_err(|_| io::Error::other("the metadata log is shut down"))?
+    }
+
     /// Applies `change`, queues the frame that it returns, and waits until that frame is durable.
     async fn write_synced(&self, change: impl FnOnce(&mut State) -> (u8, Bytes)) -> io::Result<()> {
         let (sent, received) = oneshot::channel();
@@ -130,7 +163,6 @@ impl LogStore {
             );
             if kind == PURGE {
                 jobs.push(Job::RemoveBelow(state.first_needed_file()));
-                state.forget_files();
             }
             self.shared.wal.submit(jobs);
         }
@@ -149,7 +181,7 @@ impl LogStore {
         // Locate the entries under the lock, then read and decode them outside it. A concurrent
         // purge is harmless, because an open file stays readable after it is deleted.
         let slots = {
-            let mut state = self.shared.state.lock();
+            let state = self.shared.state.lock();
             let start = match range.start_bound() {
                 Bound::Included(start) => *start,
                 Bound::Excluded(before) => before.saturating_add(1),
@@ -242,8 +274,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
+        let mut has_import = false;
         let entries: Vec<_> = entries
             .into_iter()
+            .inspect(|entry| has_import |= changes_import(entry))
             .map(|entry| (entry.log_id, Bytes::from(encode_entry(&entry))))
             .collect();
         let options = self.shared.options;
@@ -268,6 +302,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .shrink_cache(options.cache_bytes, self.shared.wal.written());
         self.shared.wal.submit(jobs);
         drop(state);
+        if has_import {
+            self.shared.imports.notify_one();
+        }
         if let Some(done) = done {
             done(Ok(()));
         }
@@ -292,6 +329,16 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         })
         .await
     }
+}
+
+fn changes_import(entry: &Entry) -> bool {
+    let EntryPayload::Normal(batch) = &entry.payload else {
+        return false;
+    };
+    batch
+        .0
+        .iter()
+        .any(|record| matches!(record, Record::Import(_)))
 }
 
 fn decode(body: &[u8]) -> io::Result<Entry> {

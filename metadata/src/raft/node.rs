@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use crate::error::{OpenError, RequestError};
 use crate::image::Image;
 use crate::peers::Peers;
+use crate::raft::eraser::LiveFiles;
 use crate::raft::log_store::{LogStore, LogStoreOptions};
 use crate::raft::network::{MetricsReceiver, VoterNetwork};
 use crate::raft::receiver::Receiver;
@@ -74,6 +75,7 @@ pub(crate) struct RaftNode {
     pub(super) raft: Raft<TypeConfig, StateMachine>,
     pub(super) peers: Peers,
     pub(super) store: LogStore,
+    snapshots: Arc<SnapshotStore>,
     published: Published,
     pub(crate) stall: Stall,
     receiver: Receiver,
@@ -95,6 +97,7 @@ impl RaftNode {
             let opened = tokio::task::spawn_blocking(move || open_files(&options)).await;
             let (store, state_machine) = opened.map_err(OpenError::raft)??;
             let published = state_machine.published();
+            let snapshots = state_machine.snapshots();
             let last = store.last_index().max(state_machine.last_index());
             let metrics = MetricsReceiver::default();
             let raft = Raft::new(
@@ -117,6 +120,7 @@ impl RaftNode {
                 raft,
                 peers,
                 store,
+                snapshots,
                 published,
                 stall: Stall::default(),
                 snapshotted_bytes: std::sync::atomic::AtomicU64::new(0),
@@ -199,6 +203,13 @@ impl RaftNode {
     /// Returns a number that identifies the log's write in progress, if there is one.
     pub(crate) fn write_in_progress(&self) -> Option<u64> {
         self.store.write_in_progress()
+    }
+
+    pub(crate) fn files(&self) -> LiveFiles {
+        LiveFiles {
+            log: Some(self.store.clone()),
+            snapshots: Arc::clone(&self.snapshots),
+        }
     }
 
     /// Returns the latest committed image that this node has.

@@ -16,6 +16,7 @@ use crate::error::OpenError;
 use crate::image::Image;
 use crate::peers::PULL;
 use crate::raft::encoding::{decode_entry, encode_entry};
+use crate::raft::eraser::LiveFiles;
 use crate::raft::snapshot::{self, SnapshotStore};
 use crate::raft::types::{LeaderId, LogId, SnapshotMeta};
 use crate::raft::{Leadership, RaftNode};
@@ -244,6 +245,13 @@ impl ImageStore {
             has_log: dir.join("log").is_dir(),
         };
         Ok((store, image))
+    }
+
+    pub(crate) fn files(&self) -> LiveFiles {
+        LiveFiles {
+            log: None,
+            snapshots: Arc::clone(&self.snapshots),
+        }
     }
 
     /// Writes `image` if it is at least `entries` entries ahead of the stored image, or if its

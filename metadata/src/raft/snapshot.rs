@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::delta::Delta;
@@ -18,16 +19,16 @@ use crate::image::Image;
 use crate::raft::encoding::{
     decode_opt_log_id, decode_stored_membership, encode_opt_log_id, encode_stored_membership,
 };
+use crate::raft::former_credentials::{Erased, FormerCredentials, files_in};
 use crate::raft::types::SnapshotMeta;
 use crate::raft::wal::{
-    FILE_HEADER_LEN, FileHeader, Frame, Parsed, encode_frame, parse_frame, sync_dir,
+    FILE_HEADER_LEN, FileHeader, Frame, Parsed, RECORDS, SNAPSHOT_MAGIC, encode_frame, parse_frame,
+    sync_dir,
 };
 use crate::record::{decode_records, encode_record};
 
-const MAGIC: [u8; 8] = *b"STRLMSNP";
-/// Kinds of frames.
+/// The kinds of frames besides `RECORDS`.
 const META: u8 = 16;
-const RECORDS: u8 = 17;
 const END: u8 = 18;
 /// Records are grouped into frames of about this many bytes.
 const FRAME_BYTES: usize = 64 * 1024;
@@ -66,6 +67,7 @@ impl SnapshotFile {
 pub(crate) struct SnapshotStore {
     dir: PathBuf,
     current: Mutex<Option<(SnapshotMeta, PathBuf)>>,
+    written: Notify,
 }
 
 impl SnapshotStore {
@@ -101,6 +103,7 @@ impl SnapshotStore {
         let store = Self {
             dir: dir.to_path_buf(),
             current: Mutex::new(current),
+            written: Notify::new(),
         };
         Ok((store, found.map(|(meta, image, _)| (meta, image))))
     }
@@ -113,6 +116,34 @@ impl SnapshotStore {
         }
     }
 
+    /// Waits until a snapshot was written since the last call.
+    pub(crate) async fn written(&self) {
+        self.written.notified().await;
+    }
+
+    /// Erases former credentials from all files. Blocks on disk I/O.
+    pub(crate) fn erase(&self, former: &FormerCredentials, erased: &mut Erased) -> io::Result<()> {
+        let _writing = self.current.lock();
+        for path in files_in(&self.dir)? {
+            if path
+                .extension()
+                .is_some_and(|extension| extension == "snapshot")
+            {
+                former.erase_file(&path, erased)?;
+                continue;
+            }
+            // This is an unfinished or a received snapshot. A transfer that still needs it starts again.
+            let mut found = Erased::default();
+            former
+                .in_unused_files()
+                .erase(&mut fs::read(&path)?, &mut found);
+            if found.count > 0 {
+                fs::remove_file(&path)?;
+            }
+        }
+        sync_dir(&self.dir)
+    }
+
     /// Stores `bytes` as the current snapshot unless a newer snapshot exists. Blocks on disk I/O.
     pub(crate) fn put(&self, meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<SnapshotFile> {
         let (index, term) = meta
@@ -121,6 +152,8 @@ impl SnapshotStore {
         let path = self.dir.join(format!("{index:020}-{term:020}.snapshot"));
         let tmp = path.with_extension("tmp");
         let mut current = self.current.lock();
+        // An erasure waits for the lock, so it also finds the file of a write that fails.
+        self.written.notify_one();
         let mut file = fs::OpenOptions::new()
             .read(true)
             .write(true)
@@ -157,7 +190,7 @@ impl SnapshotStore {
 pub(crate) fn encode(meta: &SnapshotMeta, image: &Image) -> Vec<u8> {
     let number = meta.last_log_id.map_or(0, |id| id.index);
     let mut out = FileHeader {
-        magic: MAGIC,
+        magic: SNAPSHOT_MAGIC,
         number,
         first_seq: 1,
     }
@@ -209,7 +242,7 @@ pub(crate) fn decode(
     path: &Path,
     cluster_id: &str,
 ) -> Result<(SnapshotMeta, Image), OpenError> {
-    FileHeader::decode(bytes, MAGIC, path)?;
+    FileHeader::decode(bytes, SNAPSHOT_MAGIC, path)?;
     let mut frames = Frames {
         bytes,
         at: FILE_HEADER_LEN,

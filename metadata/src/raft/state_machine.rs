@@ -117,6 +117,10 @@ impl StateMachine {
         self.published.clone()
     }
 
+    pub(crate) fn snapshots(&self) -> Arc<SnapshotStore> {
+        Arc::clone(&self.snapshots)
+    }
+
     fn meta(&self) -> SnapshotMeta {
         SnapshotMeta {
             last_log_id: self.last_applied,

@@ -19,7 +19,9 @@ mod frame;
 mod recovery;
 mod writer;
 
-pub(crate) use file::{FILE_HEADER_LEN, FileHeader, log_path, sync_dir};
-pub(crate) use frame::{FRAME_HEADER_LEN, Frame, MAX_BODY_LEN, Parsed, encode_frame, parse_frame};
+pub(crate) use file::{FILE_HEADER_LEN, FileHeader, SNAPSHOT_MAGIC, log_path, sync_dir};
+pub(crate) use frame::{
+    ENTRY, FRAME_HEADER_LEN, Frame, MAX_BODY_LEN, Parsed, RECORDS, encode_frame, parse_frame,
+};
 pub(crate) use recovery::{RecoveredFrame, recover};
-pub(crate) use writer::{Done, Job, Wal};
+pub(crate) use writer::{Done, Job, Rewrite, Wal};

@@ -15,6 +15,8 @@ mod quota;
 mod rewind;
 mod scram;
 
+use std::ops::Range;
+
 use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
@@ -75,6 +77,26 @@ pub(crate) fn decode_records(bytes: &[u8]) -> Result<Vec<Record>, DecodeError> {
         records.push(decode_record(&mut reader)?);
     }
     Ok(records)
+}
+
+/// Returns where encoded records have the credentials of an import. It stops at an invalid record.
+pub(crate) fn find_credentials(bytes: &[u8]) -> Vec<Range<usize>> {
+    let mut reader = Reader::new(bytes);
+    let mut found = Vec::new();
+    while let (Ok(id), Ok(_version), Ok(fields)) =
+        (reader.uvarint(), reader.uvarint(), reader.bytes())
+    {
+        if id == IMPORT.id
+            && let mut fields = Reader::new(fields)
+            && let Ok(Some(import)) = import::decode(&mut fields)
+            && let Some(access) = import.access.filter(|access| !access.0.is_empty())
+        {
+            // They are the last field that `decode` reads.
+            let end = bytes.len() - reader.remaining() - fields.remaining();
+            found.push(end - access.0.len()..end);
+        }
+    }
+    found
 }
 
 fn decode_record(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {

@@ -59,6 +59,11 @@ impl CopiedAcls {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceAccess(pub String);
 
+impl SourceAccess {
+    /// Replaces each byte of former credentials in a file. The record then reads as one without them.
+    pub(crate) const ERASED: u8 = b'#';
+}
+
 impl fmt::Debug for SourceAccess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[hidden]")

@@ -43,8 +43,6 @@ pub(super) struct Index {
     /// The position in `items` of the first cached entry.
     cached_from: usize,
     cached_bytes: usize,
-    /// Files opened for reading.
-    files: BTreeMap<u64, Arc<File>>,
 }
 
 impl Index {
@@ -135,17 +133,13 @@ impl Index {
     }
 
     /// Returns the entries in `start..end`, up to `max_bytes`. The first entry is returned even if
-    /// it exceeds that limit.
-    pub(super) fn range(
-        &mut self,
-        start: u64,
-        end: u64,
-        max_bytes: usize,
-    ) -> io::Result<Vec<Slot>> {
+    /// it exceeds that limit. It opens the files again, because an erasure replaces them.
+    pub(super) fn range(&self, start: u64, end: u64, max_bytes: usize) -> io::Result<Vec<Slot>> {
         let Some(first) = self.first().map(|id| id.index) else {
             return Ok(Vec::new());
         };
         let skip = usize::try_from(start.saturating_sub(first)).unwrap_or(usize::MAX);
+        let mut files = BTreeMap::new();
         let mut slots = Vec::new();
         let mut bytes = 0_u64;
         for item in self
@@ -161,17 +155,12 @@ impl Index {
             slots.push(match &item.cached {
                 Some(body) => Slot::Cached(body.clone()),
                 None => {
-                    let file = open(&self.dir, &mut self.files, item.location.file)?;
+                    let file = open(&self.dir, &mut files, item.location.file)?;
                     Slot::OnDisk(file, item.location)
                 }
             });
         }
         Ok(slots)
-    }
-
-    /// Closes files that are about to be removed.
-    pub(super) fn forget_files_below(&mut self, file: u64) {
-        self.files = self.files.split_off(&file);
     }
 }
 

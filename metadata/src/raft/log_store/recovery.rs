@@ -6,10 +6,8 @@ use crate::codec::{DecodeError, Reader};
 use crate::error::OpenError;
 use crate::raft::encoding::{decode_entry, decode_log_id, decode_opt_log_id, decode_vote};
 use crate::raft::log_store::index::{Index, Location};
-use crate::raft::log_store::state::{
-    COMMITTED, ENTRY, FIRST_POSITION, PURGE, State, TRUNCATE, VOTE,
-};
-use crate::raft::wal::{FRAME_HEADER_LEN, RecoveredFrame, Wal, recover};
+use crate::raft::log_store::state::{COMMITTED, FIRST_POSITION, PURGE, State, TRUNCATE, VOTE};
+use crate::raft::wal::{ENTRY, FRAME_HEADER_LEN, RecoveredFrame, Wal, recover};
 
 pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
     let mut state = State {
@@ -35,7 +33,7 @@ pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
                 .map_err(OpenError::io("create the first log file in", dir))?
         }
     };
-    let wal = Wal::start(dir, file, state.position, state.next_seq - 1)?;
+    let wal = Wal::start(dir, state.file, file, state.position, state.next_seq - 1)?;
     Ok((state, wal))
 }
 

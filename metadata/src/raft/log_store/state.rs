@@ -13,8 +13,7 @@ use crate::raft::wal::{FILE_HEADER_LEN, FRAME_HEADER_LEN, Job};
 /// The position of the first frame in a file.
 pub(super) const FIRST_POSITION: u64 = FILE_HEADER_LEN as u64;
 
-/// Kinds of frames.
-pub(super) const ENTRY: u8 = 1;
+/// The kinds of frames besides `ENTRY`.
 pub(super) const VOTE: u8 = 2;
 pub(super) const COMMITTED: u8 = 3;
 pub(super) const TRUNCATE: u8 = 4;
@@ -100,11 +99,6 @@ impl State {
 
     pub(super) fn first_needed_file(&self) -> u64 {
         self.index.first_file().unwrap_or(self.file).min(self.file)
-    }
-
-    pub(super) fn forget_files(&mut self) {
-        let first = self.first_needed_file();
-        self.index.forget_files_below(first);
     }
 }
 

@@ -13,11 +13,15 @@ use strandline_types::BrokerId;
 use tempfile::TempDir;
 
 use super::*;
+use crate::delta::Delta;
+use crate::image::Image;
 use crate::raft::snapshot::SnapshotStore;
 use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{LeaderId, RecordBatch};
 use crate::raft::wal::log_path;
-use crate::record::{BrokerLeadershipsRecord, ProducerIdsRecord, Record};
+use crate::record::{
+    BrokerLeadershipsRecord, ImportRecord, ProducerIdsRecord, Record, SourceAccess,
+};
 use crate::tests::fixtures::CLUSTER;
 
 const SMALL: LogStoreOptions = LogStoreOptions {
@@ -75,6 +79,22 @@ fn entry(term: u64, index: u64, size: usize) -> Entry {
     }
 }
 
+const PASSWORD: &str = "password";
+
+/// Sets the credentials of an import in some entries. The model has none, because an erasure may take them.
+fn with_access(mut entry: Entry, access: Option<&str>) -> Entry {
+    if entry.log_id.index.is_multiple_of(3) {
+        let import = ImportRecord {
+            access: access.map(|text| SourceAccess(text.to_owned())),
+            ..ImportRecord::default()
+        };
+        if let EntryPayload::Normal(batch) = &mut entry.payload {
+            batch.0[0] = Record::Import(Some(Box::new(import)));
+        }
+    }
+    entry
+}
+
 /// The expected state of the log.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Model {
@@ -123,6 +143,7 @@ enum Op {
     Commit {
         at: prop::sample::Index,
     },
+    Erase,
     Reopen,
     /// Simulates a power loss by truncating the last file at a random byte.
     Crash {
@@ -139,6 +160,7 @@ fn any_op() -> impl Strategy<Value = Op> {
         1 => (0_u64..5).prop_map(Op::PurgeBeyond),
         1 => (0_u64..9).prop_map(Op::Vote),
         2 => any::<prop::sample::Index>().prop_map(|at| Op::Commit { at }),
+        1 => Just(Op::Erase),
         1 => Just(Op::Reopen),
         2 => any::<prop::sample::Index>().prop_map(|at| Op::Crash { at }),
     ]
@@ -180,12 +202,12 @@ impl History {
                 let first = self.model.next_index();
                 let entries: Vec<_> = (first..)
                     .zip(sizes)
-                    .map(|(at, size)| entry(self.term, at, size))
+                    .map(|(at, size)| with_access(entry(self.term, at, size), Some(PASSWORD)))
                     .collect();
                 self.store.blocking_append(entries.clone()).await.unwrap();
                 for entry in entries {
                     let index = entry.log_id.index;
-                    self.model.entries.push(entry);
+                    self.model.entries.push(with_access(entry, None));
                     let location = self.store.shared.state.lock().index.location_of(index);
                     let location = location.unwrap();
                     let end = location.position + location.len;
@@ -237,13 +259,30 @@ impl History {
                     .unwrap();
                 self.mark();
             }
+            Op::Erase => {
+                let image = Delta::new(&Image::empty(CLUSTER)).finish(i64::MAX, 1);
+                self.store
+                    .erase(FormerCredentials::of(&image))
+                    .await
+                    .unwrap();
+                for path in files_in(self.dir.path()).unwrap() {
+                    assert!(!String::from_utf8_lossy(&fs::read(path).unwrap()).contains(PASSWORD));
+                }
+            }
             Op::Reopen => {
                 self.store.stop();
                 self.store = LogStore::open(self.dir.path(), SMALL, None).unwrap();
             }
             Op::Crash { at } => self.crash(at),
         }
-        assert_eq!(Model::read(&mut self.store).await, self.model);
+        let mut found = Model::read(&mut self.store).await;
+        found.entries = Vec::from_iter(
+            found
+                .entries
+                .into_iter()
+                .map(|entry| with_access(entry, None)),
+        );
+        assert_eq!(found, self.model);
     }
 
     async fn purge(&mut self, last: LogId) {

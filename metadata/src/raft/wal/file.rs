@@ -26,6 +26,9 @@ pub(crate) struct FileHeader {
 /// Magic of a log file.
 pub(crate) const LOG_MAGIC: [u8; 8] = *b"STRLMLOG";
 
+/// Magic of a snapshot file.
+pub(crate) const SNAPSHOT_MAGIC: [u8; 8] = *b"STRLMSNP";
+
 impl FileHeader {
     pub(crate) fn encode(self) -> [u8; FILE_HEADER_LEN] {
         let mut out = Vec::with_capacity(FILE_HEADER_LEN);

@@ -9,6 +9,10 @@ pub(crate) const FRAME_HEADER_LEN: usize = 25;
 /// Maximum body length. Real entries are far smaller, so a greater length indicates corruption.
 pub(crate) const MAX_BODY_LEN: usize = 256 * 1024 * 1024;
 
+/// The kinds of the frames that have records, in a log and in a snapshot.
+pub(crate) const ENTRY: u8 = 1;
+pub(crate) const RECORDS: u8 = 17;
+
 /// A frame in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Frame<'a> {

@@ -28,6 +28,10 @@ const SPACE_RETRY: Duration = Duration::from_millis(100);
 /// A callback that runs when a job is durable or has failed.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
+/// Replaces files in the log's directory by copies with the same frames at the same positions. Its second
+/// argument is the last file. It returns the copy of that file, if there is one.
+pub(crate) type Rewrite = Box<dyn FnOnce(&Path, &Path) -> Option<File> + Send>;
+
 /// A job for the writer thread. Jobs run in queue order.
 pub(crate) enum Job {
     /// Append a frame to the current file.
@@ -50,6 +54,8 @@ pub(crate) enum Job {
     },
     /// Sync, then remove all files with a number below this one.
     RemoveBelow(u64),
+    /// Sync, then rewrite files while nothing else changes them.
+    Rewrite(Rewrite),
 }
 
 struct Queue {
@@ -110,10 +116,11 @@ impl std::fmt::Debug for Wal {
 impl Wal {
     /// Syncs the recovered log and starts the writer thread.
     ///
-    /// `file` is the last log file and `position` is its end. `synced` is the sequence number of
+    /// `file` is the last log file, with its `number`, and `position` is its end. `synced` is the sequence number of
     /// its last frame.
     pub(crate) fn start(
         dir: &Path,
+        number: u64,
         file: Arc<File>,
         position: u64,
         synced: u64,
@@ -131,6 +138,7 @@ impl Wal {
         file.sync_all().map_err(OpenError::io("sync", dir))?;
         let mut writer = Writer {
             dir: dir.to_path_buf(),
+            number,
             file,
             position,
             reserved: 0,
@@ -259,6 +267,8 @@ fn copy_of(error: &io::Error) -> io::Error {
 
 struct Writer {
     dir: PathBuf,
+    /// The number of `file`.
+    number: u64,
     file: Arc<File>,
     position: u64,
     reserved: u64,
@@ -329,6 +339,12 @@ impl Writer {
                         .and_then(|()| self.sync());
                     result = result.and_then(|()| self.remove_below(number));
                 }
+                Job::Rewrite(rewrite) => {
+                    result = self
+                        .flush(&mut buffer, last, shared)
+                        .and_then(|()| self.sync());
+                    result = result.and_then(|()| self.rewrite(rewrite));
+                }
             }
         }
         result.and_then(|()| self.flush(&mut buffer, last, shared))
@@ -376,9 +392,20 @@ impl Writer {
 
     fn roll(&mut self, number: u64, first_seq: u64, shared: &Shared) -> io::Result<()> {
         self.file = shared.retry_while_full(|| Wal::create_file(&self.dir, number, first_seq))?;
+        self.number = number;
         self.position = self.file.metadata()?.len();
         self.reserved = 0;
         Ok(())
+    }
+
+    fn rewrite(&mut self, rewrite: Rewrite) -> io::Result<()> {
+        let Some(copy) = rewrite(&self.dir, &log_path(&self.dir, self.number)) else {
+            return Ok(());
+        };
+        self.file = Arc::new(copy);
+        self.reserved = 0;
+        // No frame may be acknowledged in a file whose name a crash could take back.
+        sync_dir(&self.dir)
     }
 
     fn remove_below(&mut self, number: u64) -> io::Result<()> {

@@ -49,7 +49,10 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>
         copies_acls: from.bool()?,
         copies_groups: from.bool()?,
         bytes_per_second: from.uvarint()?,
-        access: from.opt_str()?.map(|text| SourceAccess(text.to_owned())),
+        access: from
+            .opt_str()?
+            .filter(|text| !text.as_bytes().starts_with(&[SourceAccess::ERASED]))
+            .map(|text| SourceAccess(text.to_owned())),
     })))
 }
 
