@@ -208,6 +208,8 @@ def test_security_and_records_need_their_acls_and_users_share_the_scans(secured,
     assert Api(address, basic("eve", "old")).refusal("topics").startswith("401")
     assert "already exists" in bob.refusal("PUT users", {"name": "eve", "password": "x", "must_be_new": True})
     assert "range" in bob.refusal("POST acls", {"acls": [{**acl, "name": "other"}, {**acl, "host": "1/2"}]})
+    void = {**acl, "principal": "user:eve", "permission": "Deny"}
+    assert bob.refusal("POST acls", {"acls": [void], "accept_doubt": True}).startswith("400 this denial would match nothing")
     assert bob("acls", search="eve")["acls"] == [acl]
     for name in ("Produce", "AlterUserScramCredentials", "AlterClientQuotas"):
         eventually(lambda name=name: f'"{name}"' in (tmp_path / "audit").read_text(), "the audit log")

@@ -171,3 +171,25 @@ def test_a_grant_is_revoked_after_its_topics_are_deleted(source, ours, moving):
     succeeded(source.command("acls", "delete", *grant))
     moving.promote()
     assert "bob" not in succeeded(ours.command("acls", "list"))
+
+
+def test_denials_that_match_nothing_prevent_even_a_forced_promotion(source, ours, moving, tmp_path):
+    denial = ("--deny", "--topic", "orders", "--operation", "read", "--principal")
+    source.create("orders")
+    for principal in ("user:bob", "Role:guest"):
+        succeeded(source.command("acls", "add", *denial, principal))
+    for report in (moving.report("plan", "--topics", ".*", "--acls"), moving.copy(".*", "--acls")):
+        assert [acl["entry"]["principal"] for acl in report["void_denials"]] == ["Role:guest", "user:bob"]
+    assert "denies no client" in moving.refusal("promote", "--waive", "Role:guest")
+    source.kill()
+    succeeded(ours.command("acls", "add", *denial, "bob"))
+    assert "Role:guest" in moving.refusal("promote", "--force")
+    assert moving.states() != {"orders": "cancelled"}
+    assert moving.promote("--force", "--waive", "Role:guest")["is_applied"]
+
+    dump = tmp_path / "dump.yaml"
+    succeeded(ours.command("dump", dump, "--only", "acls"))
+    assert "would match nothing, because a user's principal" in ours.command("apply", dump).stderr
+    dump.write_text("acls: [{principal: bob, topic: orders, deny: read}]")
+    succeeded(ours.command("apply", dump, "--prune=acls", "--allow-removal"))
+    assert "Role:guest" not in succeeded(ours.command("acls", "list"))

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use strandline_types::{
     Acl, AclEntry, AclOperation, PatternType, Permission, Resource, ResourcePattern, ResourceType,
+    TopicName,
 };
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::create_acls_request::AclCreation;
@@ -130,21 +131,85 @@ pub fn fault(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
 }
 
 /// Says why a valid ACL may match nothing.
-pub fn doubts(Acl { pattern, entry }: &Acl) -> impl Iterator<Item = &'static str> {
-    let is_wildcard = pattern.name == "*" && pattern.pattern_type == PatternType::Literal;
+pub fn doubts(acl: &Acl) -> impl Iterator<Item = &'static str> {
+    let Acl { pattern, entry } = acl;
+    let is_idle = entry.permission == Permission::Deny && !applies(entry.operation, pattern.kind);
     [
-        (
-            pattern.name.contains('*') && !is_wildcard,
-            "a * within a name is no wildcard: make the ACL prefixed",
-        ),
-        (
-            !entry.principal.starts_with("User:"),
-            "a user's principal starts with User:",
-        ),
-        (!is_host(&entry.host), "the host must be an IP address"),
+        name_doubt(pattern),
+        principal_doubt(&entry.principal),
+        host_doubt(&entry.host),
+        is_idle.then_some("no request needs this operation on this type of resource"),
     ]
     .into_iter()
-    .filter_map(|(applies, why)| applies.then_some(why))
+    .flatten()
+}
+
+/// Says why a denial denies nothing. Unlike a grant that matches nothing, no client would ever notice.
+pub fn void_denial(acl: &Acl) -> Option<&'static str> {
+    doubts(acl)
+        .next()
+        .filter(|_| acl.entry.permission == Permission::Deny)
+}
+
+/// Says why an ACL must not be added: it has a [`fault`], or is a [`void_denial`].
+pub fn refusal(acl: &Acl) -> Option<String> {
+    let void = |why| format!("this denial would match nothing, because {why}");
+    fault(acl)
+        .map(str::to_owned)
+        .or_else(|| void_denial(acl).map(void))
+}
+
+fn name_doubt(pattern: &ResourcePattern) -> Option<&'static str> {
+    let name = pattern.name.as_str();
+    let is_dots = pattern.pattern_type == PatternType::Prefixed && matches!(name, "." | "..");
+    if pattern.is_wildcard() {
+        None
+    } else if name.contains('*') {
+        Some("a * within a name is no wildcard: make the ACL prefixed")
+    } else {
+        (pattern.kind == ResourceType::Topic && !is_dots && TopicName::new(name).is_err())
+            .then_some("a topic's name has only up to 249 letters, digits, dots, _ and -")
+    }
+}
+
+fn principal_doubt(principal: &str) -> Option<&'static str> {
+    let Some(name) = principal.strip_prefix("User:") else {
+        return Some("a user's principal starts with User:");
+    };
+    if name.is_empty() || name.trim() != name || name.contains("User:") {
+        return Some("User: needs exactly one name, without spaces around it");
+    }
+    // A certificate's name can have a host such as *.example.org.
+    (name != "*" && name.replace("*.", "").contains('*'))
+        .then_some("a * within a user's name is no wildcard")
+}
+
+fn host_doubt(host: &str) -> Option<&'static str> {
+    if !is_host(host) {
+        return Some("the host must be an IP address");
+    }
+    let address = host.parse::<IpAddr>().ok()?.to_canonical();
+    (address.is_unspecified() || address.is_multicast())
+        .then_some("no client has this address: the host * stands for all")
+}
+
+/// Returns `true` if a request can need the operation on this type of resource.
+fn applies(operation: AclOperation, kind: ResourceType) -> bool {
+    use AclOperation as Op;
+    use ResourceType::{Cluster, Group, Topic, TransactionalId, User};
+    match operation {
+        Op::All => true,
+        Op::Describe => kind != User,
+        Op::Read => matches!(kind, Topic | Group),
+        Op::Write => matches!(kind, Topic | TransactionalId),
+        Op::Create | Op::Alter => matches!(kind, Topic | Cluster),
+        Op::Delete | Op::DescribeConfigs | Op::AlterConfigs => {
+            matches!(kind, Topic | Group | Cluster)
+        }
+        Op::ClusterAction | Op::IdempotentWrite => kind == Cluster,
+        Op::CreateTokens | Op::DescribeTokens => kind == User,
+        Op::TwoPhaseCommit => kind == TransactionalId,
+    }
 }
 
 /// Parses a principal. A name without a type is a user.
@@ -183,5 +248,69 @@ fn is_host(text: &str) -> bool {
             }
         }
         _ => text == "*",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn denial(principal: &str, host: &str, topic: &str, operation: &str) -> Acl {
+        Acl {
+            pattern: ResourcePattern {
+                kind: ResourceType::Topic,
+                pattern_type: PatternType::Literal,
+                name: topic.to_owned(),
+            },
+            entry: AclEntry {
+                principal: principal.to_owned(),
+                host: host.to_owned(),
+                operation: parse_operation(operation).unwrap(),
+                permission: Permission::Deny,
+            },
+        }
+    }
+
+    #[test]
+    fn each_denial_that_matches_nothing_is_refused_but_no_such_grant() {
+        let principals = [
+            "user:bob",
+            "Role:guest",
+            "User:",
+            "User: bob",
+            "User:a,User:b",
+            "User:svc-*",
+        ];
+        let hosts = ["localhost", "10.0.0.*", "0.0.0.0", "::"];
+        let topics = ["orders-*", "a,b", "orders "];
+        let all = [
+            &principals.map(|principal| denial(principal, "*", "t", "read"))[..],
+            &hosts.map(|host| denial("User:bob", host, "t", "read")),
+            &topics.map(|topic| denial("User:bob", "*", topic, "read")),
+            &[denial("User:bob", "*", "t", "idempotent-write")],
+        ];
+        for mut acl in all.concat() {
+            assert!(refusal(&acl).is_some(), "{acl:?}");
+            // It can still be deleted.
+            assert_eq!(fault(&acl), None);
+            acl.entry.permission = Permission::Allow;
+            assert_eq!(refusal(&acl), None);
+        }
+    }
+
+    #[test]
+    fn denials_that_match_are_accepted() {
+        for acl in [
+            denial("User:*", "*", "*", "all"),
+            denial(
+                "User:CN=*.example.org,O=Big Shop",
+                "0.0.0.0/0",
+                "a.b",
+                "write",
+            ),
+            denial("User:arn:aws:iam::1:role/a", "::1", "t", "describe-configs"),
+        ] {
+            assert_eq!(refusal(&acl), None);
+        }
     }
 }

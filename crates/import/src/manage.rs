@@ -24,3 +24,4 @@ mod settings;
 mod start;
 mod survey;
 mod trimmed;
+mod void_denials;

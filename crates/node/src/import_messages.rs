@@ -61,8 +61,11 @@ pub struct Promote {
     pub ends: Option<BTreeMap<String, Option<Offset>>>,
     /// Whether the source's groups may have members.
     pub allows_consumers: bool,
-    /// Whether to ignore all problems.
+    /// Whether to ignore all problems, except [`Report::void_denials`].
     pub is_forced: bool,
+    /// The principals whose [`Report::void_denials`] do not count.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waived: Vec<String>,
 }
 
 /// The result of any subcommand.
@@ -98,6 +101,9 @@ pub struct Report {
     /// The source's ACLs that this cluster lacks, or will lack after a plan. `None` if they are unknown.
     #[serde(default)]
     pub left_acls: Option<Vec<LeftAcl>>,
+    /// The source's denials that match nothing here, and have no replacement. They prevent a promotion.
+    #[serde(default)]
+    pub void_denials: Vec<Acl>,
     /// What else a plan has found at the source that is not copied, or does not work here.
     #[serde(default)]
     pub left_behind: Vec<Finding>,

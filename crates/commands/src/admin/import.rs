@@ -131,6 +131,9 @@ struct PromoteOptions {
     /// Promotes now, even without the source. Records that are not copied stay out, and open transactions are aborted.
     #[arg(long)]
     force: bool,
+    /// Does without the source's denials for this principal that match nothing here, such as Role:guest. Repeat it for others.
+    #[arg(long, value_name = "PRINCIPAL")]
+    waive: Vec<String>,
 }
 
 pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
@@ -266,6 +269,7 @@ async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, Ad
         ends: None,
         allows_consumers: options.allow_consumers,
         is_forced: options.force,
+        waived: options.waive.clone(),
     };
     let mut polls = Polls::new(options.timeout);
     let mut ends = None;
@@ -273,7 +277,7 @@ async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, Ad
     let mut quiet_since = polls.clock.instant();
     loop {
         let mut report = ask(router, Command::Promote(request.clone())).await?;
-        if report.is_applied || report.has(State::Stopped) {
+        if report.is_applied || report.has(State::Stopped) || !report.void_denials.is_empty() {
             return Ok(report);
         }
         let earlier = ends.replace(report.ends());

@@ -17,19 +17,26 @@ pub(super) fn is_closed(config: &BrokerConfig) -> bool {
 }
 
 /// Returns a note for each of the source's ACLs that matches no request here, such as one for a role.
-pub(super) fn ineffective(theirs: &BTreeSet<Acl>, topics: &[String]) -> Vec<String> {
-    let relevant = theirs.iter().filter(|acl| belongs(acl, topics));
-    let mut doubted = Vec::from_iter(relevant.filter_map(|acl| Some((acl, doubts(acl).next()?))));
+/// It includes the denials in `void`.
+pub(super) fn ineffective(theirs: &BTreeSet<Acl>, topics: &[String], void: &[Acl]) -> Vec<String> {
+    let relevant = theirs.iter().filter(|acl| belongs(acl, topics)).chain(void);
+    let mut relevant = Vec::from_iter(BTreeSet::from_iter(relevant));
     // A shortened list must show the denials, without which others gain access.
-    doubted.sort_by_key(|(acl, _)| acl.entry.permission != Permission::Deny);
-    let notes = doubted.into_iter().map(|(acl, why)| {
-        let effect = match acl.entry.permission {
-            Permission::Deny => "denies no client",
-            _ => "allows no client",
-        };
-        format!("this ACL {effect} here, because {why}: {}", describe(acl))
-    });
-    notes.collect()
+    relevant.sort_by_key(|acl| acl.entry.permission != Permission::Deny);
+    relevant.into_iter().filter_map(lack_of_effect).collect()
+}
+
+/// Says why an ACL matches no request here.
+pub(super) fn lack_of_effect(acl: &Acl) -> Option<String> {
+    let why = doubts(acl).next()?;
+    let effect = match acl.entry.permission {
+        Permission::Deny => "denies no client",
+        Permission::Allow => "allows no client",
+    };
+    Some(format!(
+        "this ACL {effect} here, because {why}: {}",
+        describe(acl)
+    ))
 }
 
 /// Returns notes about the topics and groups that no user may read or write here.
@@ -107,7 +114,7 @@ mod tests {
             acl(Permission::Deny, "Role:guest", ResourceType::Topic, "ord"),
             acl(Permission::Deny, "Role:guest", ResourceType::Topic, "other"),
         ]);
-        let notes = ineffective(&theirs, &["orders".to_owned()]);
+        let notes = ineffective(&theirs, &["orders".to_owned()], &[]);
         assert_eq!(notes.len(), 2);
         assert!(notes[0].contains("denies no client") && notes[0].contains("Role:guest"));
         assert!(notes[1].contains("allows no client") && notes[1].contains("Group:staff"));

@@ -12,7 +12,7 @@ use strandline_types::TopicId;
 use crate::backend::Node;
 use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
-use crate::manage::{acls, review, survey, trimmed};
+use crate::manage::{access_notes, acls, review, survey, trimmed};
 use crate::source::connections::Result;
 
 pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote) -> Result<Report> {
@@ -28,6 +28,9 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
     let denials = acls::write_denials(&image, &names);
     round.report.notes.extend(denials);
     Box::pin(review::add(node, memory, &mut round)).await;
+    if has_void_denials(&mut round.report, &request.waived) {
+        return Ok(round.report);
+    }
     if request.is_forced {
         // The copies must stand still, or the list of transactions could be wrong.
         end(node, &topics, false, false).await?;
@@ -114,6 +117,21 @@ pub(super) async fn cancel(
         is_applied: true,
         ..round.report
     })
+}
+
+/// Makes a problem of each void denial that is not waived.
+fn has_void_denials(report: &mut Report, waived: &[String]) -> bool {
+    report
+        .void_denials
+        .retain(|acl| !waived.contains(&acl.entry.principal));
+    let problems = report
+        .void_denials
+        .iter()
+        .filter_map(access_notes::lack_of_effect);
+    let problems = Vec::from_iter(problems);
+    report.notes.retain(|note| !problems.contains(note));
+    report.problems.splice(..0, problems);
+    !report.void_denials.is_empty()
 }
 
 fn ids(image: &Image, report: &Report, with_cancelled: bool) -> Vec<TopicId> {

@@ -10,11 +10,11 @@ use strandline_node::text::units::spell_duration;
 use strandline_types::{Acl, ResourceType};
 
 use crate::backend::Node;
-use crate::manage::access_notes;
 use crate::manage::acls::{local, running};
 use crate::manage::last_acls::LastAcls;
 use crate::manage::left_acls::Target;
 use crate::manage::round::{Memory, Round};
+use crate::manage::{access_notes, void_denials};
 use crate::source::acls::{self, Listed, Unlisted};
 use crate::source::connections::Source;
 
@@ -68,7 +68,18 @@ pub(super) fn add_acls(node: &Node, theirs: &BTreeSet<Acl>, target: &Target, rou
         let notes = access_notes::without_grant(target, &round.groups);
         report.notes.extend(notes);
     }
-    let notes = access_notes::ineffective(theirs, &target.topics);
+    if target.copies_acls {
+        // Without the source, `theirs` may lack the copied ones.
+        let image = node.metadata.image();
+        let copied = image
+            .copied_acls()
+            .into_iter()
+            .flat_map(|known| &known.copied);
+        let known = BTreeSet::from_iter(theirs.iter().chain(copied).cloned());
+        let topics = Vec::from_iter(report.topics.iter().map(|row| row.topic.clone()));
+        report.void_denials = void_denials::unreplaced(&known, &target.acls, &topics);
+    }
+    let notes = access_notes::ineffective(theirs, &target.topics, &report.void_denials);
     report.notes.extend(notes);
 }
 

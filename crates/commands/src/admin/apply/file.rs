@@ -214,6 +214,11 @@ fn acl(wanted: &mut Wanted, node: &Node) -> Result<()> {
                     },
                 };
                 acls::fault(&acl).map_or(Ok(()), |why| Err(node.wrong(why)))?;
+                if let Some(why) = acls::refusal(&acl) {
+                    return Err(node.wrong(format!(
+                        "{why}. Correct the entry for {principal}, or remove it. If the cluster has it, --prune=acls then deletes it"
+                    )));
+                }
                 wanted.acls.insert(acl, node.line);
             }
         }

@@ -86,6 +86,11 @@ fn a_mistake_names_its_line() {
             "duration",
         ),
         ("topics:\n __consumer_offsets:", 2, "internal"),
+        (
+            "acls:\n- {principal: 'user:a', topic: t, deny: read}",
+            2,
+            "would match nothing",
+        ),
         ("acls: []\n---\nquotas: []", 3, "second document"),
         ("acls:\n- principal: a\n  topic: *\n", 3, "quotes"),
         (
@@ -221,7 +226,7 @@ proptest! {
         let text = json!({
             "topics": {"007": {"settings": {"retention.ms": ms * 1000, "retention.bytes": ms << 10}}},
             "groups": {&name: {"settings": {"a": name}}},
-            "acls": [{"principal": name, "group": name, "prefixed": true, "deny": "read", "allow": "all"}, {"principal": "a", "cluster": true, "host": "::1", "allow": "alter"}],
+            "acls": [{"principal": name, "group": name, "prefixed": true, "allow": "all"}, {"principal": "a", "cluster": true, "host": "::1", "allow": "alter", "deny": "create"}],
             "quotas": [{"user": name, "default": "client_id", "request_percentage": 0.1, "producer_byte_rate": ms + 1}],
         }).to_string();
         let dumped = dump::yaml(&dump::document(&cluster(&text), &Section::ALL)).join("\n");

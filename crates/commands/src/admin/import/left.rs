@@ -2,7 +2,7 @@
 //!
 //! Each reason of an ACL and each other subject has its own limit of lines, so a long list hides no other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_node::import_messages::{Finding, LeftAcl, LeftReason, Report, Subject};
 use strandline_types::Acl;
@@ -48,6 +48,22 @@ pub(super) fn acls(report: &Report) -> String {
         format!("left behind: {amount} {why}:\n{commands}")
     });
     Vec::from_iter(paragraphs).join("\n")
+}
+
+/// Says how to get past the denials that prevent a promotion.
+pub(super) fn void_denials(report: &Report) -> String {
+    let principals = report
+        .void_denials
+        .iter()
+        .map(|acl| acl.entry.principal.clone());
+    let lines = Vec::from_iter(BTreeSet::from_iter(principals));
+    if lines.is_empty() {
+        return String::new();
+    }
+    format!(
+        "'import promote' refuses, because denials for these principals match nothing here. Replace each with 'acls add --deny' and 'acls delete --deny', or do without it with 'import promote --waive PRINCIPAL':\n{}",
+        list("  ", &lines, limit(report))
+    )
 }
 
 /// Returns one line for the findings that differ only in their names.

@@ -75,6 +75,7 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
         list("note: ", &report.notes),
         list("", &Vec::from_iter(troubles)),
         list("problem: ", &report.problems),
+        left::void_denials(report),
         list("aborted: ", &Vec::from_iter(aborted)),
         Vec::from_iter(hints.iter().filter(|hint| hint.0).map(|hint| hint.1)).join("\n"),
     ];

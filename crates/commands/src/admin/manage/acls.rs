@@ -1,5 +1,7 @@
 //! The `strandline acls` command.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use strandline_client::acls::{self, ANY, MATCH};
@@ -218,7 +220,7 @@ async fn add(router: &Router, change: &Change) -> Result<Vec<Acl>, AdminError> {
             },
         },
     }));
-    for why in all.iter().take(1).flat_map(acls::doubts) {
+    for why in BTreeSet::from_iter(all.iter().flat_map(acls::doubts)) {
         print_error(&format!("this ACL may match nothing, because {why}"));
     }
     for name in selection.names() {

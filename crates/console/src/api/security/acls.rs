@@ -47,7 +47,7 @@ pub(crate) async fn add_acls(call: Call) -> Result<Response> {
     let new: NewAcls = call.json()?;
     paging::rows("the number of ACLs", Some(new.acls.len()))?;
     let all = Vec::from_iter(new.acls.into_iter().map(acl));
-    if let Some(why) = all.iter().find_map(acls::fault) {
+    if let Some(why) = all.iter().find_map(acls::refusal) {
         return Err(ErrorKind::Invalid.with(why));
     } else if let Some(why) = all
         .iter()
