@@ -16,7 +16,7 @@ use strandline_metadata::{Image, Requester};
 use strandline_net::ClientConnection;
 use strandline_node::call::adapter::{Raw, UserRequest};
 use strandline_node::call::{Call, Refusal, unavailable};
-use strandline_security::SaslContext;
+use strandline_security::{SaslContext, Topics};
 use strandline_types::{AclOperation, BrokerId, Operations, Resource, ResourceType};
 use strandline_zones::{ParcelTotals, TrafficTotals};
 
@@ -118,10 +118,20 @@ impl Backend for BrokerBackend {
         })
     }
 
-    fn record_denial(&self, caller: &Caller, operation: AclOperation, resource: Resource<'_>) {
-        self.broker
-            .authorization
-            .record_denial(caller.actor(), "HTTP", operation, resource);
+    fn record_denial(
+        &self,
+        caller: &Caller,
+        operation: AclOperation,
+        resource: Resource<'_>,
+        topics: Topics,
+    ) {
+        self.broker.authorization.record_denial(
+            caller.actor(),
+            "HTTP",
+            operation,
+            resource,
+            || topics,
+        );
     }
 
     fn charge(&self, caller: &Caller, busy: Duration) -> Option<Duration> {

@@ -6,9 +6,9 @@ use serde_json::json;
 use strandline_config::{BrokerConfig, BrokerSettings};
 use strandline_env::Clock;
 use strandline_metadata::Authorizer;
-use strandline_security::{Actor, AuditEvent, AuditLog, short_name};
+use strandline_security::{Actor, AuditEvent, AuditLog, Topics, short_name};
 use strandline_telemetry::{MetricsRegistry, Throttle};
-use strandline_types::{AclOperation, Principal, Resource};
+use strandline_types::{AclOperation, Principal, Resource, ResourceType};
 
 /// Returns the defaults that the broker registers, and its authorizer if it has one.
 pub(crate) fn registered_settings(config: &BrokerConfig) -> Vec<(String, String)> {
@@ -51,19 +51,24 @@ impl Authorization {
         }
     }
 
-    /// Counts, logs and audits a denied operation.
+    /// Counts, logs and audits a denied operation. `topics` are those of the request, if the resource is no topic.
     pub(crate) fn record_denial(
         &self,
         actor: Actor<'_>,
         api: &'static str,
         operation: AclOperation,
         Resource { kind, name }: Resource<'_>,
+        topics: impl FnOnce() -> Topics,
     ) {
         self.denials.get_or_create(&[("api", api)]).inc();
         let operation = operation.name();
         let resource_type = kind.name();
         let name = short_name(name);
-        self.audit.record(AuditEvent::Denial, actor, || {
+        let topics = || match kind {
+            ResourceType::Topic => Topics::from([name.to_owned()]),
+            _ => topics(),
+        };
+        self.audit.record_about(AuditEvent::Denial, actor, topics, || {
             json!({"api": api, "operation": operation, "resource_type": resource_type, "resource": name})
         });
         if let Some(suppressed) = self.denial_log.pass(self.clock.monotonic_ms()) {

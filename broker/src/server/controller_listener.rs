@@ -176,7 +176,13 @@ impl NodeAccess {
             call: None,
         };
         let authorization = &self.authorization;
-        authorization.record_denial(actor, "Controller", ClusterAction, Resource::CLUSTER);
+        authorization.record_denial(
+            actor,
+            "Controller",
+            ClusterAction,
+            Resource::CLUSTER,
+            Default::default,
+        );
         if let Some(suppressed) = self.rejection_log.pass(self.clock.monotonic_ms()) {
             let principal = principal.as_str();
             if image.is_some() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_security::{AuditLog, SaslMetrics, TlsContexts};
+use strandline_security::{AuditFiles, AuditLog, SaslMetrics, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
 
 use crate::security::authorization::Authorization;
@@ -31,9 +31,8 @@ pub(super) fn open_security(
     tasks: &Tasks,
     shutdown: &Shutdown,
 ) -> Result<NodeSecurity, ServerError> {
-    let path = config.strandline.audit_log_file.as_deref();
-    let audit = AuditLog::open(path.map(Path::new), registry, clock.clone()).map_err(|source| {
-        let path = path.unwrap_or_default().to_owned();
+    let audit = open_audit(config, registry, clock).map_err(|source| {
+        let path = config.strandline.audit_log_file.clone().unwrap_or_default();
         ServerError::Audit { path, source }
     })?;
     if audit.is_enabled() {
@@ -55,6 +54,23 @@ pub(super) fn open_security(
         sasl_metrics: SaslMetrics::register(registry),
         authorization: Arc::new(authorization),
     })
+}
+
+fn open_audit(
+    config: &BrokerConfig,
+    registry: &MetricsRegistry,
+    clock: &Clock,
+) -> std::io::Result<AuditLog> {
+    let path = config.strandline.audit_log_file.as_deref().map(Path::new);
+    // At the first start, nothing has created the data directory yet.
+    if path.and_then(Path::parent) == Some(&config.data_dir) {
+        std::fs::create_dir_all(&config.data_dir)?;
+    }
+    let files = path.map(|path| AuditFiles {
+        path: path.to_owned(),
+        max_bytes: config.strandline.audit_log_max_bytes,
+    });
+    AuditLog::open(files, registry, clock.clone())
 }
 
 /// Writes the buffered audit lines. It avoids the I/O pool, which a slow file must not occupy.

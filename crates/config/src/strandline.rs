@@ -51,6 +51,8 @@ settings! {
     cluster_secret: Option<Secret> = optional("strandline.cluster.secret", Password).keeps_data();
     "File to which the node appends logins, denials and administrative changes as JSON lines. If not set, there is no audit log."
     audit_log_file: Option<String> = optional("strandline.audit.log.file", Text).check("STRING, not empty", is_not_empty).keeps_data();
+    "Total size of the audit log's files. The node starts a new file after a tenth of it, and deletes the oldest. If not set, the file grows without limit."
+    audit_log_max_bytes: Option<u64> = optional("strandline.audit.log.max.bytes", Long).at_least(10_000).keeps_data();
     "Time that a client has to complete the TLS handshake, in ms."
     ssl_handshake_timeout_ms: u64 = long("strandline.ssl.handshake.timeout.ms", "10000").at_least(1).keeps_data();
     "How often the node checks its key store and trust store files for changes, in ms."

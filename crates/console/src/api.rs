@@ -6,6 +6,7 @@ mod groups;
 mod health;
 mod history;
 mod messages;
+mod named_topics;
 mod offsets;
 mod paging;
 mod security;

@@ -12,7 +12,7 @@ use strandline_config::HTTP_LISTENER;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata};
 use strandline_node::call::Refusal;
-use strandline_security::{Actor, AuditLog, SaslContext};
+use strandline_security::{Actor, AuditLog, SaslContext, Topics};
 use strandline_types::{AclOperation, BrokerId, Operations, Principal, Resource};
 use strandline_zones::{ParcelTotals, TrafficTotals};
 
@@ -50,8 +50,14 @@ pub trait Backend: Debug + Send + Sync {
     /// Returns `true` if there is a topic name that the caller may create.
     fn may_create_topics(&self, caller: &Caller) -> bool;
 
-    /// Counts, logs and audits a denial.
-    fn record_denial(&self, caller: &Caller, operation: AclOperation, resource: Resource<'_>);
+    /// Counts, logs and audits a denial. `topics` are those of the request.
+    fn record_denial(
+        &self,
+        caller: &Caller,
+        operation: AclOperation,
+        resource: Resource<'_>,
+        topics: Topics,
+    );
 
     /// Charges thread time to the caller's request quota. Returns how long the caller must pause.
     fn charge(&self, caller: &Caller, busy: Duration) -> Option<Duration>;

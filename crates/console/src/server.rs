@@ -203,16 +203,10 @@ async fn admit(
         },
     )
     .await?;
-    if let Some((result, error)) = refusal(route.access, &policy) {
-        let details = || json!({"api": "HTTP", "target": {"method": head.method.as_str(), "path": head.uri.path()}, "result": result});
-        node.audit
-            .record(AuditEvent::FailedChange, caller.actor(), details);
-        return Err(error);
-    }
     let path = RawPathParams::from_request_parts(&mut head, &())
         .await
         .map_err(|rejection| ErrorKind::Invalid.with(rejection.body_text()))?;
-    Ok(Call {
+    let call = Call {
         console: Arc::clone(console),
         client: Client {
             node: node.clone(),
@@ -228,7 +222,16 @@ async fn admit(
         is_signed_in,
         head,
         body,
-    })
+    };
+    if let Some((result, error)) = refusal(route.access, &call.policy) {
+        let head = &call.head;
+        let details = || json!({"api": "HTTP", "target": {"method": head.method.as_str(), "path": head.uri.path()}, "result": result});
+        let actor = call.client.caller.actor();
+        node.audit
+            .record_about(AuditEvent::FailedChange, actor, || call.topics(), details);
+        return Err(error);
+    }
+    Ok(call)
 }
 
 /// Returns the audit log's result and the error, if this console allows no user such a change.

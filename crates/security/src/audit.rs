@@ -5,12 +5,11 @@
 //!
 //! **Crash safety**: a crash loses the lines since the last flush. The file is not synced.
 
-use std::collections::HashMap;
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write as _};
+mod files;
+
+use std::collections::{BTreeSet, HashMap};
+use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -24,6 +23,8 @@ use crate::sasl::error::LoginError;
 use crate::sasl::session::SaslSession;
 use crate::tls::context::TlsContext;
 use crate::tls::error::HandshakeError;
+
+pub use files::AuditFiles;
 
 /// A line shows at most this many bytes of a name, and this many items of a list.
 const MAX_NAME_BYTES: usize = 256;
@@ -72,6 +73,9 @@ pub struct Actor<'a> {
     pub call: Option<&'static str>,
 }
 
+/// The names of the topics that an event concerns.
+pub type Topics = BTreeSet<String>;
+
 /// The node's audit log. Clones share it. The default value records nothing.
 #[derive(Debug, Clone, Default)]
 pub struct AuditLog(Option<Arc<Inner>>);
@@ -79,11 +83,35 @@ pub struct AuditLog(Option<Arc<Inner>>);
 #[derive(Debug)]
 struct Inner {
     /// The lock keeps concurrent flushes in order.
-    path: Mutex<PathBuf>,
+    files: Mutex<AuditFiles>,
     buffer: Mutex<Buffer>,
     dropped: Counter,
     failure_log: Throttle,
     clock: Clock,
+}
+
+/// The owner of a part of the buffer.
+type Key = (AuditEvent, Option<Principal>);
+
+impl Inner {
+    /// Returns `true` if the buffer has room for a line, and otherwise counts it as dropped.
+    fn admit(&self, key: &Key) -> bool {
+        let mut buffer = self.buffer.lock();
+        let has_room = buffer.has_room(key);
+        if !has_room {
+            buffer.dropped += 1;
+            self.dropped.inc();
+        }
+        has_room
+    }
+
+    fn push(&self, key: &Key, line: &Value) {
+        let line = format!("{line}\n");
+        let mut buffer = self.buffer.lock();
+        buffer.used[key.0 as usize] += line.len();
+        *buffer.used_by.entry(key.clone()).or_default() += line.len();
+        buffer.text.push_str(&line);
+    }
 }
 
 #[derive(Debug, Default)]
@@ -91,14 +119,15 @@ struct Buffer {
     text: String,
     /// The bytes of each kind of event.
     used: [usize; 5],
-    used_by: HashMap<(AuditEvent, Option<Principal>), usize>,
+    used_by: HashMap<Key, usize>,
     /// The lines that were dropped, and that the file does not report yet.
     dropped: u64,
 }
 
 impl Buffer {
     /// Returns `true` if the principal may add a line. The last line may exceed the budget.
-    fn has_room(&self, key: &(AuditEvent, Option<Principal>), budget: usize) -> bool {
+    fn has_room(&self, key: &Key) -> bool {
+        let (_, budget) = key.0.name_and_budget();
         self.used[key.0 as usize] < FULL_BUDGETS * budget
             && self.used_by.get(key).is_none_or(|used| *used < budget)
     }
@@ -121,22 +150,26 @@ fn shortened(value: Value) -> Value {
 }
 
 impl AuditLog {
-    /// Creates the file if necessary. Without a path, the log records nothing.
+    /// Creates the file if necessary. Without files, the log records nothing.
     ///
     /// # Errors
     /// Fails if the file cannot be opened for appending.
-    pub fn open(path: Option<&Path>, registry: &MetricsRegistry, clock: Clock) -> io::Result<Self> {
+    pub fn open(
+        files: Option<AuditFiles>,
+        registry: &MetricsRegistry,
+        clock: Clock,
+    ) -> io::Result<Self> {
         let dropped = registry.register(
             "strandline_audit_dropped_lines_total",
             "Audit lines that were lost to a full buffer or a failed write",
             Counter::default(),
         );
-        let Some(path) = path else {
+        let Some(files) = files else {
             return Ok(Self(None));
         };
-        open_file(path)?;
+        files.open()?;
         Ok(Self(Some(Arc::new(Inner {
-            path: Mutex::new(path.to_owned()),
+            files: Mutex::new(files),
             buffer: Mutex::default(),
             dropped,
             failure_log: Throttle::new(60_000),
@@ -157,39 +190,50 @@ impl AuditLog {
         })
     }
 
-    /// Buffers a line, or counts it as dropped. `details` returns an object without secrets.
+    /// Buffers a line that concerns no topic, or counts it as dropped. `details` returns an object without secrets.
     pub fn record(&self, event: AuditEvent, actor: Actor<'_>, details: impl FnOnce() -> Value) {
+        self.record_about(event, actor, Topics::new, details);
+    }
+
+    /// Like [`AuditLog::record`], and names the topics. If there are many, it repeats the line for the rest.
+    pub fn record_about(
+        &self,
+        event: AuditEvent,
+        actor: Actor<'_>,
+        topics: impl FnOnce() -> Topics,
+        details: impl FnOnce() -> Value,
+    ) {
         let Some(inner) = &self.0 else { return };
-        let (name, budget) = event.name_and_budget();
         // Format outside the lock, and not at all during a flood.
         let key = (event, actor.principal.cloned());
-        let has_room = inner.buffer.lock().has_room(&key, budget);
-        let line = has_room.then(|| {
-            let mut line = json!({
-                "time_ms": inner.clock.now_ms(),
-                "event": name,
-                "principal": actor.principal.map(Principal::as_str),
-                "address": actor.peer.to_string(),
-                "listener": actor.listener,
-            });
-            if let Some(call) = actor.call {
-                line["call"] = call.into();
-            }
-            if let Value::Object(line) = &mut line
-                && let Value::Object(details) = shortened(details())
-            {
-                line.extend(details);
-            }
-            format!("{line}\n")
+        if !inner.admit(&key) {
+            return;
+        }
+        let mut line = json!({
+            "time_ms": inner.clock.now_ms(),
+            "event": event.name_and_budget().0,
+            "principal": actor.principal.map(Principal::as_str),
+            "address": actor.peer.to_string(),
+            "listener": actor.listener,
         });
-        let mut buffer = inner.buffer.lock();
-        if let Some(line) = line {
-            buffer.used[event as usize] += line.len();
-            *buffer.used_by.entry(key).or_default() += line.len();
-            buffer.text.push_str(&line);
-        } else {
-            buffer.dropped += 1;
-            inner.dropped.inc();
+        if let Some(call) = actor.call {
+            line["call"] = call.into();
+        }
+        if let Value::Object(line) = &mut line
+            && let Value::Object(details) = shortened(details())
+        {
+            line.extend(details);
+        }
+        let topics = topics();
+        let topics = Vec::from_iter(topics.iter().map(|name| short_name(name)));
+        if topics.is_empty() {
+            inner.push(&key, &line);
+        }
+        for (at, names) in topics.chunks(MAX_ITEMS).enumerate() {
+            if at == 0 || inner.admit(&key) {
+                line["topics"] = names.into();
+                inner.push(&key, &line);
+            }
         }
     }
 
@@ -238,43 +282,28 @@ impl AuditLog {
     }
 
     /// Appends the buffered lines to the file. Blocks on the disk. It opens the file each time, so
-    /// an operator can rotate the file by renaming it.
+    /// an operator can also rotate the file by renaming it.
     pub fn flush(&self) {
         let Some(inner) = &self.0 else { return };
-        let path = inner.path.lock();
+        let files = inner.files.lock();
         let Buffer {
             mut text, dropped, ..
         } = std::mem::take(&mut *inner.buffer.lock());
-        let lines = text.lines().count() as u64;
         if dropped > 0 {
             let now_ms = inner.clock.now_ms();
             let line = json!({"time_ms": now_ms, "event": "dropped", "lines": dropped});
             text.push_str(&format!("{line}\n"));
         }
-        if text.is_empty() {
-            return;
-        }
-        if let Err(error) = append(&path, &text) {
-            inner.buffer.lock().dropped += dropped + lines;
-            inner.dropped.inc_by(lines);
+        let mut rest = text.as_str();
+        if let Err(error) = files.append(&mut rest) {
+            let lost = rest.lines().count() as u64 - u64::from(dropped > 0);
+            inner.buffer.lock().dropped += dropped + lost;
+            inner.dropped.inc_by(lost);
             if let Some(suppressed) = inner.failure_log.pass(inner.clock.monotonic_ms()) {
-                tracing::error!(path = %path.display(), %error, suppressed, "cannot write the audit log: its lines are lost until the file is writable");
+                tracing::error!(path = %files.path.display(), %error, suppressed, "cannot write the audit log: its lines are lost until the file is writable");
             }
         }
     }
-}
-
-fn open_file(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.create(true).append(true).mode(0o600).open(path)
-}
-
-/// Appends whole lines. A partial line would corrupt the next one, so a failed write is undone.
-fn append(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = open_file(path)?;
-    let length = file.metadata()?.len();
-    let written = file.write_all(text.as_bytes());
-    written.inspect_err(|_| drop(file.set_len(length)))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ mod sasl;
 mod sealing;
 mod tls;
 
-pub use audit::{Actor, AuditEvent, AuditLog, short_name};
+pub use audit::{Actor, AuditEvent, AuditFiles, AuditLog, Topics, short_name};
 pub use http_login::HttpLogin;
 pub use node_principal::{controller_principal, node_principal};
 pub use portable::PortableClient;

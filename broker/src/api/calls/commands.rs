@@ -14,7 +14,7 @@ use strandline_node::call::commands::{self, FragileTopics, LostBrokers, RestoreC
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{Cause, Rewinds, Rewound, Torn, Undoable, Waiting};
 use strandline_node::import_messages::Command;
-use strandline_security::short_name;
+use strandline_security::{Topics, short_name};
 use strandline_types::AclOperation::{AlterConfigs, Create, Delete, Describe};
 use strandline_types::{AclOperation, Resource, TopicName, millis_or_zero};
 
@@ -33,14 +33,27 @@ pub(super) fn require(
     resource: Resource<'_>,
     detail: &str,
 ) -> Result<(), Refusal> {
-    context.require(operation, resource).map_err(|_| {
-        let name = operation
-            .name()
-            .replace("Configs", "_Configs")
-            .to_uppercase();
-        let kind = resource.kind.name().to_lowercase();
-        Refusal::Denied(format!("the principal lacks {name} on the {kind}{detail}"))
-    })
+    require_about(context, operation, resource, detail, &Topics::new())
+}
+
+/// Like [`require`], for a call about these topics.
+pub(super) fn require_about(
+    context: &RequestContext,
+    operation: AclOperation,
+    resource: Resource<'_>,
+    detail: &str,
+    topics: &Topics,
+) -> Result<(), Refusal> {
+    context
+        .require_about(operation, resource, || topics.clone())
+        .map_err(|_| {
+            let name = operation
+                .name()
+                .replace("Configs", "_Configs")
+                .to_uppercase();
+            let kind = resource.kind.name().to_lowercase();
+            Refusal::Denied(format!("the principal lacks {name} on the {kind}{detail}"))
+        })
 }
 
 pub(super) async fn list_undoable(context: &RequestContext, topic: Option<&str>) -> Vec<Undoable> {
@@ -370,10 +383,25 @@ pub(super) async fn list_waiting(broker: &Broker) -> Result<Vec<Waiting>, Refusa
     Ok(all)
 }
 
+pub(super) fn topics_of(partitions: &[Waiting]) -> impl Iterator<Item = String> {
+    let names = partitions
+        .iter()
+        .filter_map(|waiting| waiting.partition.rsplit_once('-'));
+    names.map(|(topic, _)| topic.to_owned())
+}
+
+/// Adds the topics that wait for the consent to `topics`.
 pub(super) async fn restore(
     context: &RequestContext,
     consent: RestoreConsent,
+    topics: &mut Topics,
 ) -> Result<(), Refusal> {
+    if context.broker.authorization.audit.is_enabled() {
+        let replies = context.broker.ask_all(calls::Waiting).await;
+        topics.extend(topics_of(&Vec::from_iter(
+            replies.into_iter().flatten().flatten(),
+        )));
+    }
     tracing::info!(
         principal = context.client.principal.to_string(),
         accepts_loss = consent.accepts_loss,
@@ -385,7 +413,8 @@ pub(super) async fn restore(
         brokers: Vec::new(),
         is_dry_run: false,
     };
-    abandon(context, unregistered).await.map(drop)
+    topics.extend(topics_of(&abandon(context, unregistered).await?));
+    Ok(())
 }
 
 pub(super) async fn purge_cut(context: &RequestContext, cut: u64) -> Result<(), Refusal> {
@@ -424,7 +453,11 @@ pub(super) fn import_change(command: &Command) -> Option<Value> {
             json!({"source": start.servers, "topics": start.topics, "acls": start.copies_acls})
         }
         Command::Promote(promotion) if promotion.is_forced || promotion.ends.is_some() => {
-            json!({"topics": promotion.topics, "force": promotion.is_forced})
+            let mut change = json!({"topics": promotion.topics, "force": promotion.is_forced});
+            if !promotion.waived.is_empty() {
+                change["waived"] = json!(promotion.waived);
+            }
+            change
         }
         Command::Cancel(topics) => json!({"topics": topics}),
         Command::Restart(restart) => {

@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 use strandline_metadata::UndoKey;
 use strandline_node::call::adapter::{Fields, Incoming, write_reply};
 use strandline_node::call::{Call, Refusal, unavailable};
-use strandline_types::{AclOperation, Resource};
+use strandline_security::Topics;
+use strandline_types::{AclOperation, Resource, ResourceType};
 use strandline_wire::ErrorCode;
 
-use crate::api::calls::commands::{find, require};
+use crate::api::calls::commands::{find, require, require_about};
 use crate::api::context::RequestContext;
 use crate::api::security::access::DENIED;
 use crate::api::security::audit;
@@ -34,11 +35,12 @@ pub(super) trait Operation: Call + Send + Sync + 'static {
         false
     }
 
-    /// `sender` is set for [`Permission::Broker`].
+    /// `sender` is set for [`Permission::Broker`]. A change adds the topics that only its handler finds to `topics`.
     fn handle(
         self,
         context: &RequestContext,
         sender: Option<Sender>,
+        topics: &mut Topics,
     ) -> impl Future<Output = Result<Self::Reply, Refusal>> + Send;
 }
 
@@ -72,7 +74,10 @@ pub(super) fn serve<'a, C: Operation>(
     Box::pin(async move {
         let mut record = Record::begin(context, call.change());
         let result = match record.admit(call.permission(), incoming).await {
-            Ok(sender) => call.handle(record.context, sender).await,
+            Ok(sender) => {
+                call.handle(record.context, sender, &mut record.topics)
+                    .await
+            }
             Err(refusal) => Err(refusal),
         };
         record.code = match &result {
@@ -115,6 +120,8 @@ fn check_former_protection(
 struct Record<'a> {
     context: &'a RequestContext,
     change: Option<Value>,
+    /// The topics that the call concerns, as far as they are known.
+    topics: Topics,
     code: ErrorCode,
 }
 
@@ -122,6 +129,7 @@ impl<'a> Record<'a> {
     fn begin(context: &'a RequestContext, change: Option<Value>) -> Self {
         Self {
             context,
+            topics: change.iter().flat_map(audit::topics_in).collect(),
             change,
             code: ErrorCode::RequestTimedOut,
         }
@@ -145,14 +153,24 @@ impl<'a> Record<'a> {
             }
             Permission::AnyClient => return Ok(None),
             Permission::Gate(operation) => return self.gate(operation).map(|()| None),
-            Permission::On(operation, resource) => require(context, operation, resource, "")?,
-            Permission::OnEntry(..) | Permission::Filtered => {}
+            Permission::On(operation, resource) => {
+                if resource.kind == ResourceType::Topic {
+                    self.topics.insert(resource.name.to_owned());
+                }
+                require_about(context, operation, resource, "", &self.topics)?;
+            }
+            // The line names the topic even if the controller does not respond.
+            Permission::OnEntry(_, key) => self
+                .topics
+                .extend(find(context, key).map(|entry| entry.topic)),
+            Permission::Filtered => {}
         }
         if !Box::pin(context.broker.controller.has_newest_metadata()).await {
             return Err(unavailable("the controller does not respond"));
         }
         if let Permission::OnEntry(operation, key) = permission {
             let topic = find(context, key)?.topic;
+            self.topics.insert(topic.clone());
             let detail = if operation == AclOperation::Read {
                 "'s old name"
             } else {
@@ -165,11 +183,16 @@ impl<'a> Record<'a> {
     }
 
     fn gate(&mut self, operation: AclOperation) -> Result<(), Refusal> {
-        if self.context.may(operation, Resource::CLUSTER) {
+        let topics = || self.topics.clone();
+        if self
+            .context
+            .require_about(operation, Resource::CLUSTER, topics)
+            .is_ok()
+        {
             return Ok(());
         }
         if self.change.take().is_some() {
-            audit::record_denial(self.context);
+            audit::record_denial(self.context, || self.topics.clone());
         }
         Err(Refusal::Denied(DENIED.to_owned()))
     }
@@ -182,7 +205,13 @@ impl Drop for Record<'_> {
         let name = context.call.unwrap_or("unknown");
         context.broker.metrics.requests.count_call(name, code);
         if let Some(change) = self.change.take() {
-            audit::record(context, json!({"command": change}), Some(code.code()));
+            let topics = std::mem::take(&mut self.topics);
+            audit::record_about(
+                context,
+                topics,
+                json!({"command": change}),
+                Some(code.code()),
+            );
         }
     }
 }

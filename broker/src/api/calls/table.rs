@@ -11,6 +11,7 @@ use strandline_metadata::LinkTest;
 use strandline_node::call::adapter::Incoming;
 use strandline_node::call::{Call, Refusal, commands as cli};
 use strandline_node::import_messages::Report;
+use strandline_security::Topics;
 use strandline_types::AclOperation::{Alter, ClusterAction, Delete, Describe, Read};
 use strandline_types::Resource;
 
@@ -43,7 +44,7 @@ const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
 /// Implements [`Operation`] for each row. A broker can also send the calls with `as Local` to itself.
 macro_rules! table {
-    (|$call:ident, $context:ident, $broker:ident, $sender:ident| $(
+    (|$call:ident, $context:ident, $broker:ident, $sender:ident, $topics:ident| $(
         $type:ty $(as $local:ident)?: $name:expr, $permission:expr, $handler:expr $(, audit $change:expr)? $(, rejects ($rejected:pat))?;
     )*) => {
         $(impl Operation for $type {
@@ -62,7 +63,7 @@ macro_rules! table {
             $(fn is_rejected(reply: &Self::Reply) -> bool {
                 matches!(reply, $rejected)
             })?
-            async fn handle(self, $context: &RequestContext, $sender: Option<Sender>) -> Result<Self::Reply, Refusal> {
+            async fn handle(self, $context: &RequestContext, $sender: Option<Sender>, $topics: &mut Topics) -> Result<Self::Reply, Refusal> {
                 let $call = self;
                 let $broker = &$context.broker;
                 $handler
@@ -85,7 +86,7 @@ macro_rules! table {
 }
 
 table! {
-    |call, context, broker, sender|
+    |call, context, broker, sender, topics|
 
     ShareRequests: "share_state", Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
     AppendLetters as Local: "dead_letters", Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
@@ -122,21 +123,27 @@ table! {
     CommitImported as Local: "import_commit", Broker, Ok(import::commit_all(broker, &call.0).await);
 
     cli::ListUndo: "undelete_list", Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);
-    cli::Undelete: "undelete", OnEntry(Read, call.0.key), commands::undo(context, call.0, false).await,
+    cli::Undelete: "undelete", OnEntry(Read, call.0.key), {
+        topics.insert(call.0.name.clone());
+        commands::undo(context, call.0, false).await
+    },
         audit json!({"undo": call.0});
-    cli::Replace: "undelete_replace", OnEntry(Read, call.0.key), commands::undo(context, call.0, true).await,
+    cli::Replace: "undelete_replace", OnEntry(Read, call.0.key), {
+        topics.insert(call.0.name.clone());
+        commands::undo(context, call.0, true).await
+    },
         audit json!({"replace": call.0});
     cli::ListRewinds: "rewind_list", Filtered, Ok(commands::list_rewinds(context, call.0));
     cli::ListLateTopics: "late_topic_list", Filtered, Ok(commands::list_late_topics(context));
     cli::ListFragileTopics: "fragile_topic_list", Filtered, Ok(commands::list_fragile_topics(context));
     cli::DescribeView: "view", AnyClient, Ok(view::describe(context));
     cli::SurveyLinks: "link_survey", AnyClient, Ok(view::broken_links(context).await);
-    cli::Abandon: "restore_gone", On(Alter, CLUSTER), commands::abandon(context, call.0).await,
+    cli::Abandon: "restore_gone", On(Alter, CLUSTER), commands::abandon(context, call.0).await.inspect(|moved| topics.extend(commands::topics_of(moved))),
         audit (!call.0.is_dry_run).then(|| json!({"gone": call.0.brokers}));
     cli::Purge: "purge", OnEntry(Delete, call.0), commands::purge(context, call.0).await,
         audit json!({"purge": call.0});
     cli::ListWaiting: "restore_list", On(Describe, CLUSTER), commands::list_waiting(broker).await;
-    cli::Restore: "restore", On(Alter, CLUSTER), commands::restore(context, call.0).await,
+    cli::Restore: "restore", On(Alter, CLUSTER), commands::restore(context, call.0, topics).await,
         audit json!({"restore": call.0});
     cli::TakeCut: "cut", On(Alter, CLUSTER), broker.ask_exporter(history::DemandCut, LONG_TIMEOUT).await,
         audit json!("take_cut");
@@ -153,7 +160,10 @@ table! {
     cli::DescribeRepair: "repair_table_status", On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
     cli::CurrentState: "current_state", On(Read, Resource::topic(&call.0.topic)), table_queries::current_state(broker, &call.0).await;
     cli::EstimateTable: "table_cost", On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
-    cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await,
+    cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), {
+        let report = broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await;
+        report.inspect(|report| topics.extend(report.topics.iter().map(|row| row.topic.clone())))
+    },
         audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. });
 
     cli::Drain: "drain", Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, true)).await,

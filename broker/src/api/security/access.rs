@@ -4,8 +4,9 @@
 //! that has an alternative.
 
 use strandline_metadata::{Authorizer, ConfigResourceType, Requester};
-use strandline_security::Actor;
+use strandline_security::{Actor, Topics, short_name};
 use strandline_types::{AclOperation, Operations, Resource, ResourceType, TopicId};
+use strandline_wire::messages::TopicName;
 use strandline_wire::{ErrorCode, StrBytes};
 use uuid::Uuid;
 
@@ -17,6 +18,12 @@ pub(crate) const DENIED: &str = "the principal is not authorized for this operat
 /// Returns the error message for the APIs in which Kafka sends none with a denial on the cluster.
 pub(crate) fn message_of(code: ErrorCode, why: &str) -> Option<StrBytes> {
     (code != ErrorCode::ClusterAuthorizationFailed).then(|| text(why))
+}
+
+/// Collects a request's topics for [`RequestContext::require_about`].
+pub(crate) fn named<'a>(names: impl IntoIterator<Item = &'a TopicName>) -> Topics {
+    let names = names.into_iter().filter(|name| !name.is_empty());
+    names.map(|name| short_name(name).to_owned()).collect()
 }
 
 impl RequestContext {
@@ -42,10 +49,29 @@ impl RequestContext {
         operation: AclOperation,
         resource: Resource<'_>,
     ) -> Result<(), ErrorCode> {
+        self.require_about(operation, resource, Topics::new)
+    }
+
+    /// Like `require`, for a request about topics. A denial's audit line names them, whatever its resource is.
+    pub(crate) fn require_about(
+        &self,
+        operation: AclOperation,
+        resource: Resource<'_>,
+        topics: impl FnOnce() -> Topics,
+    ) -> Result<(), ErrorCode> {
         if self.may_quietly(operation, resource) {
             return Ok(());
         }
-        Err(self.deny(operation, resource))
+        Err(self.deny(operation, resource, topics))
+    }
+
+    /// Returns the names of the topics that exist among these.
+    pub(crate) fn names_of(&self, ids: impl IntoIterator<Item = Uuid>) -> Topics {
+        let image = self.broker.image();
+        let topics = ids
+            .into_iter()
+            .filter_map(|id| image.topics().by_id(TopicId(id)));
+        topics.map(|topic| topic.name().to_string()).collect()
     }
 
     /// Denies what only `allow.everyone.if.no.acl.found` would allow.
@@ -60,7 +86,7 @@ impl RequestContext {
         if is_exempt || self.broker.image().acls().covers(resource) {
             return Ok(());
         }
-        Err(self.deny(operation, resource))
+        Err(self.deny(operation, resource, Topics::new))
     }
 
     /// Like `require`, for Produce and Fetch. It uses the connection's earlier decisions, and finds
@@ -91,7 +117,7 @@ impl RequestContext {
             return Ok(());
         }
         Err(topic().map_or(ErrorCode::UnknownTopicId, |topic| {
-            self.deny(operation, topic)
+            self.deny(operation, topic, Topics::new)
         }))
     }
 
@@ -156,9 +182,20 @@ impl RequestContext {
         }
     }
 
-    fn deny(&self, operation: AclOperation, resource: Resource<'_>) -> ErrorCode {
+    fn deny(
+        &self,
+        operation: AclOperation,
+        resource: Resource<'_>,
+        topics: impl FnOnce() -> Topics,
+    ) -> ErrorCode {
         let authorization = &self.broker.authorization;
-        authorization.record_denial(self.actor(), self.header.api.name, operation, resource);
+        authorization.record_denial(
+            self.actor(),
+            self.header.api.name,
+            operation,
+            resource,
+            topics,
+        );
         match resource.kind {
             ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
             ResourceType::Group => ErrorCode::GroupAuthorizationFailed,

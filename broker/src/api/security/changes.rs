@@ -7,7 +7,7 @@ use std::hash::Hash;
 
 use serde_json::{Value, json};
 use strandline_security::short_name;
-use strandline_types::{Acl, TopicId};
+use strandline_types::{Acl, ResourceType, TopicId};
 use strandline_wire::messages as m;
 
 use crate::api::security::acl_filter;
@@ -20,7 +20,7 @@ use crate::cluster::peers::SENDER_TAG;
 macro_rules! changes {
     (|$request:ident, $response:ident, $line:ident| $($type:ident $body:block)*) => {
         $(impl Change for m::$type {
-            fn targets(&self, $response: Option<&Self::Response>, $line: impl Fn(Value, Option<i16>)) {
+            fn targets(&self, $response: Option<&Self::Response>, mut $line: impl FnMut(Value, Option<i16>)) {
                 let $request = self;
                 $body
             }
@@ -92,7 +92,10 @@ changes! {
         for (at, filter) in request.filters.iter().enumerate() {
             let result = response.and_then(|r| r.filter_results.get(at));
             let deleted = result.map(|result| result.matching_acls.len());
-            let target = json!({"filter": acl_filter::parse(filter), "deleted": deleted});
+            let acls = result.into_iter().flat_map(|result| &result.matching_acls);
+            let on_topics = acls.filter(|acl| acl.resource_type == ResourceType::Topic.id());
+            let topics = Vec::from_iter(on_topics.map(|acl| acl.resource_name.as_str()));
+            let target = json!({"filter": acl_filter::parse(filter), "deleted": deleted, "topics": topics});
             line(target, result.map(|result| result.error_code));
         }
     }
@@ -187,7 +190,8 @@ changes! {
             }
         }
         if elections.count() == 0 {
-            line(json!({"election_type": request.election_type}), response.map(|r| r.error_code));
+            let topics = Vec::from_iter(request.topic_partitions.iter().flatten().map(|t| t.topic.as_str()));
+            line(json!({"election_type": request.election_type, "topics": topics}), response.map(|r| r.error_code));
         }
     }
     AlterPartitionReassignmentsRequest {

@@ -4,6 +4,7 @@
 //! denial affects only a part of the response. `tests/lib/access_table.py` lists both kinds.
 //! The permissions of calls are in `api/calls/table.rs`.
 
+use strandline_security::Topics;
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, IdempotentWrite, Read,
     Write,
@@ -14,7 +15,8 @@ use strandline_wire::{ErrorCode, Request};
 
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
-use crate::api::security::access::DENIED;
+use crate::api::security::access::{DENIED, named};
+use crate::api::security::audit::Change as _;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
@@ -79,48 +81,60 @@ gates! {
     SyncGroupRequest: context.require(Read, Resource::group(&request.group_id));
     HeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
     LeaveGroupRequest: context.require(Read, Resource::group(&request.group_id));
-    ConsumerGroupHeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
-    OffsetCommitRequest: context.require(Read, Resource::group(&request.group_id));
-    OffsetDeleteRequest: context.require(Delete, Resource::group(&request.group_id));
+    ConsumerGroupHeartbeatRequest: context.require_about(Read, Resource::group(&request.group_id), || named(request.subscribed_topic_names.iter().flatten()));
+    OffsetCommitRequest: context.require_about(Read, Resource::group(&request.group_id), || committed(context, request));
+    OffsetDeleteRequest: context.require_about(Delete, Resource::group(&request.group_id), || request.topics());
 
-    ShareGroupHeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
-    ShareFetchRequest: share_session(context, request.group_id.as_ref());
-    ShareAcknowledgeRequest: share_session(context, request.group_id.as_ref());
-    AlterShareGroupOffsetsRequest: context.require(Read, Resource::group(&request.group_id));
-    DeleteShareGroupOffsetsRequest: context.require(Delete, Resource::group(&request.group_id));
+    ShareGroupHeartbeatRequest: context.require_about(Read, Resource::group(&request.group_id), || named(request.subscribed_topic_names.iter().flatten()));
+    ShareFetchRequest: share_session(context, request.group_id.as_ref(), || context.names_of(request.topics.iter().map(|topic| topic.topic_id)));
+    ShareAcknowledgeRequest: share_session(context, request.group_id.as_ref(), || context.names_of(request.topics.iter().map(|topic| topic.topic_id)));
+    AlterShareGroupOffsetsRequest: context.require_about(Read, Resource::group(&request.group_id), || request.topics());
+    DeleteShareGroupOffsetsRequest: context.require_about(Delete, Resource::group(&request.group_id), || request.topics());
 
     InitProducerIdRequest: init_producer_id(context, request);
     AddPartitionsToTxnRequest: add_partitions(context, request);
-    AddOffsetsToTxnRequest: add_offsets(context, &request.transactional_id, &request.group_id);
-    TxnOffsetCommitRequest: add_offsets(context, &request.transactional_id, &request.group_id);
+    AddOffsetsToTxnRequest: add_offsets(context, &request.transactional_id, &request.group_id, Topics::new);
+    TxnOffsetCommitRequest: add_offsets(context, &request.transactional_id, &request.group_id, || named(request.topics.iter().map(|topic| &topic.name)));
     EndTxnRequest: context.require(Write, Resource::transactional_id(&request.transactional_id));
-    WriteTxnMarkersRequest: write_markers(context);
+    WriteTxnMarkersRequest: write_markers(context, request);
 
     DescribeAclsRequest: context.require(Describe, CLUSTER);
-    CreateAclsRequest: context.require(Alter, CLUSTER);
-    DeleteAclsRequest: context.require(Alter, CLUSTER);
+    CreateAclsRequest: context.require_about(Alter, CLUSTER, || request.topics());
+    DeleteAclsRequest: context.require_about(Alter, CLUSTER, || request.topics());
     DescribeUserScramCredentialsRequest: context.require(Describe, CLUSTER);
     AlterUserScramCredentialsRequest: context.require(Alter, CLUSTER);
     ListConfigResourcesRequest: context.require(DescribeConfigs, CLUSTER);
     DescribeClientQuotasRequest: context.require(DescribeConfigs, CLUSTER);
     AlterClientQuotasRequest: context.require(AlterConfigs, CLUSTER);
 
-    DescribeLogDirsRequest: context.require(Describe, CLUSTER);
-    ElectLeadersRequest: context.require(Alter, CLUSTER);
-    AlterPartitionReassignmentsRequest: context.require(Alter, CLUSTER);
-    ListPartitionReassignmentsRequest: context.require(Describe, CLUSTER);
+    DescribeLogDirsRequest: context.require_about(Describe, CLUSTER, || named(request.topics.iter().flatten().map(|topic| &topic.topic)));
+    ElectLeadersRequest: context.require_about(Alter, CLUSTER, || request.topics());
+    AlterPartitionReassignmentsRequest: context.require_about(Alter, CLUSTER, || request.topics());
+    ListPartitionReassignmentsRequest: context.require_about(Describe, CLUSTER, || named(request.topics.iter().flatten().map(|topic| &topic.name)));
     UpdateFeaturesRequest: context.require(Alter, CLUSTER);
     DescribeQuorumRequest: context.require(Describe, CLUSTER);
     UnregisterBrokerRequest: context.require(Alter, CLUSTER);
     UnregisterControllerRequest: context.require(Alter, CLUSTER);
-    AlterReplicaLogDirsRequest: context.require(Alter, CLUSTER);
+    AlterReplicaLogDirsRequest: context.require_about(Alter, CLUSTER, || request.topics());
     AddRaftVoterRequest: context.require(Alter, CLUSTER);
     RemoveRaftVoterRequest: context.require(Alter, CLUSTER);
 }
 
 /// The handler rejects a request without a group as invalid.
-fn share_session(context: &RequestContext, group: Option<&m::GroupId>) -> Result<(), ErrorCode> {
-    group.map_or(Ok(()), |id| context.require(Read, Resource::group(id)))
+fn share_session(
+    context: &RequestContext,
+    group: Option<&m::GroupId>,
+    topics: impl FnOnce() -> Topics,
+) -> Result<(), ErrorCode> {
+    group.map_or(Ok(()), |id| {
+        context.require_about(Read, Resource::group(id), topics)
+    })
+}
+
+fn committed(context: &RequestContext, request: &m::OffsetCommitRequest) -> Topics {
+    let mut topics = named(request.topics.iter().map(|topic| &topic.name));
+    topics.extend(context.names_of(request.topics.iter().map(|topic| topic.topic_id)));
+    topics
 }
 
 fn init_producer_id(
@@ -140,21 +154,39 @@ fn add_partitions(
 ) -> Result<(), ErrorCode> {
     // Only brokers send the batched versions. They have already checked the producer (T-12).
     if context.version() >= 4 {
-        return context.require(ClusterAction, CLUSTER);
+        let topics = request
+            .transactions
+            .iter()
+            .flat_map(|transaction| &transaction.topics);
+        return context.require_about(ClusterAction, CLUSTER, || {
+            named(topics.map(|topic| &topic.name))
+        });
     }
     let id = &request.v3_and_below_transactional_id;
-    context.require(Write, Resource::transactional_id(id))
+    let topics = || named(request.v3_and_below_topics.iter().map(|topic| &topic.name));
+    context.require_about(Write, Resource::transactional_id(id), topics)
 }
 
-fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), ErrorCode> {
-    context.require(Write, Resource::transactional_id(id))?;
-    context.require(Read, Resource::group(group))
+fn add_offsets(
+    context: &RequestContext,
+    id: &str,
+    group: &str,
+    topics: impl Fn() -> Topics,
+) -> Result<(), ErrorCode> {
+    context.require_about(Write, Resource::transactional_id(id), &topics)?;
+    context.require_about(Read, Resource::group(group), &topics)
 }
 
 /// As in Kafka, an administrator may abort a hanging transaction without ClusterAction.
-fn write_markers(context: &RequestContext) -> Result<(), ErrorCode> {
+fn write_markers(
+    context: &RequestContext,
+    request: &m::WriteTxnMarkersRequest,
+) -> Result<(), ErrorCode> {
     if context.may_quietly(Alter, CLUSTER) {
         return Ok(());
     }
-    context.require(ClusterAction, CLUSTER)
+    let topics = request.markers.iter().flat_map(|marker| &marker.topics);
+    context.require_about(ClusterAction, CLUSTER, || {
+        named(topics.map(|topic| &topic.name))
+    })
 }

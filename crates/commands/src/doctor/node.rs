@@ -121,16 +121,23 @@ fn directories(config: &BrokerConfig) -> Finding {
     }
 }
 
-/// A node creates this file, but not its directory.
+/// A node creates this file, and its directory only if that is the data directory.
 fn audit_log(config: &BrokerConfig) -> Option<Finding> {
     let path = Path::new(config.strandline.audit_log_file.as_ref()?);
+    let exists = |path: &&Path| matches!(path.try_exists(), Ok(true));
+    let mut directory = path.parent()?;
+    if directory == config.data_dir {
+        directory = directory.ancestors().find(exists)?;
+    }
+    let create = || access(directory.join("."), Access::WRITE_OK | Access::EXEC_OK);
+    let is_rotated = config.strandline.audit_log_max_bytes.is_some();
     let error = if path.is_dir() {
         Errno::ISDIR
-    } else if matches!(path.try_exists(), Ok(true)) {
-        access(path, Access::WRITE_OK).err()?
+    } else if exists(&path) {
+        let rotate = |()| if is_rotated { create() } else { Ok(()) };
+        access(path, Access::WRITE_OK).and_then(rotate).err()?
     } else {
-        let directory = path.parent()?.join(".");
-        access(directory, Access::WRITE_OK | Access::EXEC_OK).err()?
+        create().err()?
     };
     Some(Finding::problem(
         "directories",

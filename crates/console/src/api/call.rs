@@ -10,11 +10,12 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use strandline_metadata::{Image, TopicImage};
-use strandline_security::short_name;
+use strandline_security::{Topics, short_name};
 use strandline_types::{AclOperation, Resource};
 
 use crate::access::origin::text;
 use crate::access::policy::Policy;
+use crate::api::named_topics;
 use crate::console::{Console, Proof};
 use crate::error::{ErrorKind, Result};
 use crate::kafka::client::Client;
@@ -109,7 +110,8 @@ impl Call {
             return Ok(());
         }
         let Client { node, caller } = &self.client;
-        node.backend.record_denial(caller, operation, resource);
+        node.backend
+            .record_denial(caller, operation, resource, self.topics());
         let kind = resource.kind.name().to_lowercase();
         let name = short_name(resource.name);
         Err(ErrorKind::Denied.with(format!(
@@ -117,6 +119,19 @@ impl Call {
             caller.principal,
             operation.name()
         )))
+    }
+
+    /// Returns the topics that the request names, for the audit log. Its content may be invalid.
+    pub(crate) fn topics(&self) -> Topics {
+        let route = self.head.uri.path().trim_start_matches("/api/v1");
+        if route.starts_with("/topics/") {
+            return Topics::from([self.topic_name().to_owned()]);
+        }
+        let fields = match self.body.is_empty() {
+            true => self.query().unwrap_or_default(),
+            false => serde_json::from_slice(&self.body).unwrap_or_default(),
+        };
+        named_topics::find(route, &fields, &self.image)
     }
 
     pub(crate) fn topic_name(&self) -> &str {

@@ -115,7 +115,8 @@ async fn commit(
             }
             _ => (AuditEvent::Change, json!("unknown")),
         };
-        call.client.node.audit.record(event, call.client.caller.actor(), || {
+        let topics = || [position.topic.clone()].into();
+        call.client.node.audit.record_about(event, call.client.caller.actor(), topics, || {
             let old = group.progress_in(&position.topic, position.partition).and_then(|progress| progress.offset);
             let target = json!({"group": new.name, "topic": position.topic, "partition": position.partition, "old_offset": old, "offset": position.offset});
             json!({"api": "OffsetCommit", "target": target, "result": result})

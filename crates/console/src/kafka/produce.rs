@@ -39,7 +39,8 @@ pub(crate) async fn write(to: &Partitions, index: i32, record: Record) -> Result
         }
     };
     // Kafka's handler does not audit records.
-    to.client.node.audit.record(event, to.client.caller.actor(), || {
+    let topics = || [to.topic.name().to_string()].into();
+    to.client.node.audit.record_about(event, to.client.caller.actor(), topics, || {
         let target = json!({"topic": to.topic.name().as_str(), "partition": index, "offset": result.as_ref().ok()});
         json!({"api": "Produce", "target": target, "result": outcome})
     });

@@ -1,8 +1,24 @@
+use std::path::Path;
+
 use super::*;
+
+fn files(path: &Path, max_bytes: Option<u64>) -> Option<AuditFiles> {
+    let path = path.to_owned();
+    Some(AuditFiles { path, max_bytes })
+}
+
+fn actor(principal: &Principal) -> Actor<'_> {
+    Actor {
+        principal: Some(principal),
+        peer: SocketAddr::from(([127, 0, 0, 1], 1)),
+        listener: "A",
+        call: None,
+    }
+}
 
 fn open(path: &Path) -> (AuditLog, MetricsRegistry) {
     let registry = MetricsRegistry::new();
-    let log = AuditLog::open(Some(path), &registry, Clock::system()).unwrap();
+    let log = AuditLog::open(files(path, None), &registry, Clock::system()).unwrap();
     (log, registry)
 }
 
@@ -11,13 +27,7 @@ fn record(log: &AuditLog, event: AuditEvent) {
 }
 
 fn record_as(log: &AuditLog, event: AuditEvent, user: &str, details: Value) {
-    let actor = Actor {
-        principal: Some(&Principal::user(user)),
-        peer: SocketAddr::from(([127, 0, 0, 1], 1)),
-        listener: "A",
-        call: None,
-    };
-    log.record(event, actor, || details);
+    log.record(event, actor(&Principal::user(user)), || details);
 }
 
 fn flushed(log: &AuditLog, path: &Path) -> Vec<Value> {
@@ -83,8 +93,55 @@ fn lines_of_a_failed_write_are_reported_in_the_next_file() {
     std::fs::create_dir(&path).unwrap();
     record(&log, AuditEvent::Login);
     log.flush();
-    assert!(AuditLog::open(Some(&path), &MetricsRegistry::new(), Clock::system()).is_err());
+    assert!(AuditLog::open(files(&path, None), &MetricsRegistry::new(), Clock::system()).is_err());
     std::fs::remove_dir(&path).unwrap();
     let lines = flushed(&log, &path);
     assert_eq!((lines.len(), &lines[0]["lines"]), (1, &json!(1)));
+}
+
+#[test]
+fn a_change_of_many_topics_names_each_of_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit");
+    let (log, _) = open(&path);
+    let topics = Topics::from_iter((0..250).map(|number| format!("t{number}")));
+    let admin = Principal::user("admin");
+    let details = || json!({"result": "success"});
+    log.record_about(
+        AuditEvent::Change,
+        actor(&admin),
+        || topics.clone(),
+        details,
+    );
+    let lines = flushed(&log, &path);
+    assert!(lines.iter().all(|line| line["result"] == "success"));
+    let named = lines.iter().flat_map(|line| line["topics"].as_array());
+    assert_eq!(json!(Vec::from_iter(named.flatten())), json!(topics));
+}
+
+#[test]
+fn rotation_keeps_the_newest_lines_within_the_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit.log");
+    let limited = files(&path, Some(10_000));
+    let log = AuditLog::open(limited, &MetricsRegistry::new(), Clock::system()).unwrap();
+    for number in 0..300 {
+        record_as(&log, AuditEvent::Change, "a", json!({"number": number}));
+        // Some flushes fill several files.
+        if number % 50 < 5 {
+            log.flush();
+        }
+    }
+    log.flush();
+    assert_eq!(dir.path().read_dir().unwrap().count(), 10);
+    let older = (1..10).map(|age| dir.path().join(format!("audit.log.{age}")));
+    let oldest_first = older.rev().chain([path]);
+    let text = String::from_iter(oldest_first.map(|path| std::fs::read_to_string(path).unwrap()));
+    assert!((8000..=10_000).contains(&text.len()), "{}", text.len());
+    for (line, number) in text.lines().rev().zip((0..300).rev()) {
+        assert_eq!(
+            serde_json::from_str::<Value>(line).unwrap()["number"],
+            number
+        );
+    }
 }

@@ -13,6 +13,7 @@ use strandline_wire::messages::ProduceRequest;
 
 use crate::api::context::RequestContext;
 use crate::api::records::produce::job::{Job, PartitionResult};
+use crate::api::security::access::named;
 use crate::api::transactions::admission::{self, Generation, WriteTarget};
 use crate::error_codes;
 
@@ -45,7 +46,11 @@ pub(super) fn of_request(
     // P-2
     let id = request.transactional_id.as_ref();
     let id = id.ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?;
-    context.require(Write, Resource::transactional_id(id))?;
+    context.require_about(Write, Resource::transactional_id(id), || {
+        let mut topics = named(request.topic_data.iter().map(|topic| &topic.name));
+        topics.extend(context.names_of(request.topic_data.iter().map(|topic| topic.topic_id)));
+        topics
+    })?;
     // P-8
     if transactional.any(|h| h.producer_id != first.producer_id) {
         return Err(ErrorCode::InvalidProducerIdMapping);

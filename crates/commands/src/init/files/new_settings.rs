@@ -13,7 +13,12 @@ use crate::init::topology::Node;
 
 const TEMPLATE: &str = include_str!("../templates/server.properties");
 /// The settings of the template that `--set` may change. The other files depend on the rest.
-const CHANGEABLE: [&str; 2] = ["strandline.stop.max.wait.ms", "strandline.console.enable"];
+const CHANGEABLE: [&str; 4] = [
+    "strandline.stop.max.wait.ms",
+    "strandline.console.enable",
+    "strandline.audit.log.file",
+    "strandline.audit.log.max.bytes",
+];
 /// The settings of the default retention. Each overrides the later ones, so a file gets only one.
 const RETENTION: [&str; 3] = [
     "log.retention.ms",
