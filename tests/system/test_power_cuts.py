@@ -96,13 +96,12 @@ def test_a_power_cut_fences_the_producers_and_a_kill_does_not(operate, size):
     assert not site.cluster.logged(TORN)
 
 
-def test_a_remount_fences_the_producers_and_a_new_container_or_owner_does_not(operate, tmp_path):
+def test_a_remount_aborts_transactions_and_a_new_container_or_owner_does_not(operate, tmp_path):
     site = operate(1, NO_CUTS)
     image, disk = tmp_path / "image", site.disk(1)
     disk.mkdir(exist_ok=True)
     subprocess.run(["mkfs.ext4", "-q", "-I", "256", "-b", "4096", image, "256M"], check=True)
-    mount = ["mount", "-o", "loop", image, disk]
-    subprocess.run(mount, check=True)
+    subprocess.run(["mount", "-o", "loop", image, disk], check=True)
     # As in a container, each run has its own mounts.
     site.nodes[1].inside = ["unshare", "--mount"]
     try:
@@ -118,9 +117,12 @@ def test_a_remount_fences_the_producers_and_a_new_container_or_owner_does_not(op
 
         send(producer, "payments")
         site.kill()
-        subprocess.run(["umount", disk], check=True)
-        subprocess.run(mount, check=True)
-        site.start().await_line("fenced a producer", "payer")
+        # The namespace of another test may keep the file system mounted, so a copy of its device returns.
+        remount = 'sync -f "$1" && umount "$1" && cp --sparse=always "$0" "$0.2" && mount -o loop "$0.2" "$1"'
+        subprocess.run(["sh", "-c", remount, image, disk], check=True)
+        site.start().await_line("may lack records")
+        with pytest.raises(KafkaException):
+            producer.commit_transaction(LIMIT_S)
     finally:
         site.kill()
         subprocess.run(["umount", "--lazy", disk], check=False)

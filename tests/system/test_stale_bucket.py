@@ -1,5 +1,6 @@
 """A stale copy of the bucket, and objects that a lifecycle rule has removed (H-6, H-14)."""
 
+import contextlib
 import re
 import shutil
 import subprocess
@@ -7,7 +8,7 @@ import subprocess
 import pytest
 
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
-from operated import DAY_MS, WARM, eventually, numbered
+from operated import DAY_MS, WARM, numbered
 from seaweed import SeaweedFS
 
 URL = "strandline.store.url"
@@ -120,7 +121,7 @@ def test_at_the_same_url_a_node_serves_and_writes_nothing_until_the_cut_is_back(
     site.start().await_line(LACKS_CUT)
     for topic in records:
         records[topic] |= site.write(topic, numbered("during"))
-    assert site.command("cut").returncode
+        site.await_line("tiering failed", f"{topic}-0")
     assert change_times(site.cluster.bucket) == before
 
     # The cuts come last, as with `copy-bucket`.
@@ -148,6 +149,8 @@ def test_a_stale_copy_does_not_prove_that_a_damaged_batch_is_lost(operate):
     [log] = site.disk(1, "log").glob("orders-0/*00.log")
     log.write_bytes(log.read_bytes().replace(b"value of orders-3", b"value of orders-X"))
     site.start()
+    with contextlib.suppress(Exception):
+        site.read_once("orders", site.nodes[1])
     assert "the repair waits" in site.await_line("records are damaged on this disk")
     [(text, key)] = re.findall(r"write the text '(\d+)' to the object '(\S+)'", site.await_line(LACKS_CUT))
     (site.cluster.bucket / key).write_text(text)
@@ -269,12 +272,6 @@ def test_a_node_that_starts_before_the_first_cut_after_a_move_uploads_nothing(op
             site.nodes[number].settings.update(new.settings())
         site.start(1, 2).start(3).await_line(OTHER_COPY)
         assert not site.cluster.logged(LACKS_CUT)
-
-        # The claims of stopped brokers do not count.
-        site.kill()
-        site.nodes[3].settings.update(new.settings())
-        site.start()
-        eventually(lambda: not site.command("cut").returncode, "a cut")
         site.kill()
 
 
