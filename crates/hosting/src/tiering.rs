@@ -13,6 +13,7 @@ pub mod disk_watermark;
 pub(crate) mod entry;
 pub mod fencing;
 pub(crate) mod gaps;
+mod grants;
 pub mod lag;
 pub mod leaving;
 pub(crate) mod lineage;
@@ -25,6 +26,6 @@ mod turn;
 pub(crate) mod turns;
 pub(crate) mod upload;
 
-pub use snapshot::is_due;
+pub use snapshot::{is_due, sweep_interval_ms};
 pub use turn::{TierTurn, take_one_turn};
 pub use turns::Turns;

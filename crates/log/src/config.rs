@@ -28,6 +28,8 @@ pub struct LogConfig {
     pub local_retention_bytes: i64,
     /// `local_retention_ms` does not roll a smaller active segment that still needs an upload.
     pub min_expired_roll_bytes: u64,
+    /// While a tiered log has many segments, a small one may span this time despite `segment_ms`.
+    pub crowded_segment_ms: i64,
     /// The log is tiered. Local deletion waits for the upload and moves only the local log start
     /// offset (S-20).
     pub remote: bool,
@@ -78,6 +80,7 @@ impl Default for LogConfig {
             local_retention_ms: 604_800_000,
             local_retention_bytes: -1,
             min_expired_roll_bytes: 0,
+            crowded_segment_ms: 0,
             remote: false,
             remote_copy_disabled: false,
             delete: true,

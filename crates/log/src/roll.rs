@@ -1,4 +1,4 @@
-//! The pure function that decides when to roll the active segment (L-1…L-4).
+//! The pure function that decides when to roll the active segment (L-1…L-4, S-8).
 
 use strandline_records::BatchHeader;
 
@@ -6,6 +6,10 @@ use crate::config::LogConfig;
 use crate::segment::Segment;
 
 const SEGMENTS_PER_DISK: u64 = 16;
+/// Half of what one upload can join.
+const MANY_SEGMENTS: usize = 32;
+/// A larger segment is worth its own upload.
+const SMALL_BYTES: u64 = 4 << 20;
 
 /// Why a new segment begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,9 +30,24 @@ pub(crate) fn outgrows_disk(active: &Segment, config: &LogConfig, disk_bytes: u6
     config.tiers_before_deletion() && active.size > disk_bytes / SEGMENTS_PER_DISK
 }
 
-/// Decides whether `incoming` (with its offsets set) needs a new segment.
+/// Returns true if the active segment has outlasted `segment.ms`, because the log has many segments.
+pub(crate) fn is_deferred(active: &Segment, segments: usize, config: &LogConfig) -> bool {
+    let span_ms = active
+        .largest_timestamp()
+        .saturating_sub(active.oldest_timestamp());
+    active.size > 0 && is_crowded(active, segments, config) && span_ms > config.segment_ms
+}
+
+/// No cleaner joins the local segments of a tiered log. With a short `segment.ms`, they would pile up
+/// as files, and force an upload whenever one can join no more of them.
+fn is_crowded(active: &Segment, segments: usize, config: &LogConfig) -> bool {
+    config.tiers_before_deletion() && segments >= MANY_SEGMENTS && active.size < SMALL_BYTES
+}
+
+/// Decides whether `incoming` (with its offsets set) needs a new segment. The log has `segments`.
 pub(crate) fn should_roll(
     active: &Segment,
+    segments: usize,
     incoming: &BatchHeader,
     config: &LogConfig,
     now_ms: i64,
@@ -53,11 +72,11 @@ pub(crate) fn should_roll(
         true => waited.max(now_ms.saturating_sub(active.first_append_ms)),
         false => waited,
     };
-    if waited
-        > config
-            .effective_segment_ms()
-            .saturating_sub(active.jitter_ms)
-    {
+    let limit_ms = config
+        .effective_segment_ms()
+        .saturating_sub(active.jitter_ms);
+    let may_grow = is_crowded(active, segments, config) && waited <= config.crowded_segment_ms;
+    if waited > limit_ms && !may_grow {
         return Some(RollReason::Time);
     }
     if active.is_index_full(config) {
@@ -111,10 +130,10 @@ mod tests {
         let mut segment = active(0);
         let h = header(11, 0);
         segment.size = 1000 - h.size_in_bytes() as u64;
-        assert_eq!(should_roll(&segment, &h, &config(), 0), None);
+        assert_eq!(should_roll(&segment, 1, &h, &config(), 0), None);
         segment.size += 1;
         assert_eq!(
-            should_roll(&segment, &h, &config(), 0),
+            should_roll(&segment, 1, &h, &config(), 0),
             Some(RollReason::Size)
         );
     }
@@ -123,7 +142,7 @@ mod tests {
     #[test]
     fn rolls_by_record_time_minus_jitter() {
         let mut segment = active(2_000);
-        let at = |s: &Segment, t| should_roll(s, &header(11, t), &config(), 0);
+        let at = |s: &Segment, t| should_roll(s, 1, &header(11, t), &config(), 0);
         assert_eq!(at(&segment, 2_500), None);
         assert_eq!(at(&segment, 2_501), Some(RollReason::Time));
         segment.jitter_ms = 100;
@@ -134,14 +153,42 @@ mod tests {
     #[test]
     fn rolls_by_wall_clock_without_timestamps() {
         let segment = active(-1);
-        let at = |now| should_roll(&segment, &header(11, -1), &config(), now);
+        let at = |now| should_roll(&segment, 1, &header(11, -1), &config(), now);
         assert_eq!(at(7_500), None);
         assert_eq!(at(7_501), Some(RollReason::Time));
         let empty = Segment::new(0, 0, 0);
         assert_eq!(
-            should_roll(&empty, &header(0, -1), &config(), 1 << 40),
+            should_roll(&empty, 1, &header(0, -1), &config(), 1 << 40),
             None
         );
+    }
+
+    // S-8
+    #[test]
+    fn a_tiered_log_with_many_segments_lets_a_small_one_grow() {
+        let tiered = LogConfig {
+            remote: true,
+            segment_bytes: 1 << 30,
+            crowded_segment_ms: 9_000,
+            ..config()
+        };
+        let mut segment = active(0);
+        let rolls = |segment: &Segment, segments, config: &LogConfig, at_ms| {
+            should_roll(segment, segments, &header(11, at_ms), config, 0).is_some()
+        };
+        assert!(rolls(&segment, MANY_SEGMENTS - 1, &tiered, 501));
+        assert!(!rolls(&segment, MANY_SEGMENTS, &tiered, 9_000));
+        assert!(rolls(&segment, MANY_SEGMENTS, &tiered, 9_001));
+        let local = LogConfig {
+            remote: false,
+            ..tiered
+        };
+        assert!(rolls(&segment, MANY_SEGMENTS, &local, 501));
+        assert!(!is_deferred(&segment, MANY_SEGMENTS, &tiered));
+        segment.append(&header(11, 501), 4096, 7_000);
+        assert!(is_deferred(&segment, MANY_SEGMENTS, &tiered));
+        segment.size = SMALL_BYTES;
+        assert!(rolls(&segment, MANY_SEGMENTS, &tiered, 502));
     }
 
     // L-3, L-4
@@ -150,18 +197,18 @@ mod tests {
         let mut config = config();
         config.segment_index_bytes = 24;
         let mut segment = active(0);
-        assert_eq!(should_roll(&segment, &header(11, 0), &config, 0), None);
+        assert_eq!(should_roll(&segment, 1, &header(11, 0), &config, 0), None);
         segment.index_max_timestamp(); // fills 1 of 2 entries; the other is kept for the roll
         assert_eq!(
-            should_roll(&segment, &header(11, 0), &config, 0),
+            should_roll(&segment, 1, &header(11, 0), &config, 0),
             Some(RollReason::IndexFull)
         );
         let far = 10 + i64::from(i32::MAX);
         assert_eq!(
-            should_roll(&active(0), &header(far, 0), &LogConfig::default(), 0),
+            should_roll(&active(0), 1, &header(far, 0), &LogConfig::default(), 0),
             None
         );
-        let farther = should_roll(&active(0), &header(far + 1, 0), &LogConfig::default(), 0);
+        let farther = should_roll(&active(0), 1, &header(far + 1, 0), &LogConfig::default(), 0);
         assert_eq!(farther, Some(RollReason::OffsetSpan));
     }
 
@@ -174,8 +221,11 @@ mod tests {
         let mut segment = active(0);
         segment.size = early.effective_segment_bytes();
         let h = header(11, 0);
-        assert_eq!(should_roll(&segment, &h, &early, 0), Some(RollReason::Size));
-        assert_eq!(should_roll(&segment, &h, &LogConfig::default(), 0), None);
+        assert_eq!(
+            should_roll(&segment, 1, &h, &early, 0),
+            Some(RollReason::Size)
+        );
+        assert_eq!(should_roll(&segment, 1, &h, &LogConfig::default(), 0), None);
     }
 
     #[test]
@@ -185,7 +235,7 @@ mod tests {
             remote: true,
             ..config()
         };
-        let at = |config, now| should_roll(&segment, &header(11, 90_000), config, now);
+        let at = |config, now| should_roll(&segment, 1, &header(11, 90_000), config, now);
         assert_eq!(at(&tiered, 7_500), None);
         assert_eq!(at(&tiered, 7_501), Some(RollReason::Time));
         assert!(outgrows_disk(&segment, &tiered, 15 * segment.size));

@@ -1,5 +1,6 @@
 //! The decisions of tiering, their inputs and their results. Start with `plan.rs`.
 
+pub mod budget;
 pub mod disk;
 pub mod leaving;
 mod plan;
@@ -10,7 +11,7 @@ mod step;
 
 pub use plan::{
     droppable_end, is_due, is_gap_expected, is_upload_due, missing_offsets, must_expire_first,
-    next_step,
+    next_step, wants_grant, wants_granted_upload,
 };
 pub use progress::{Position, Progress, SweepStage};
 pub use state::{ChainState, LogState, Settings, State, Untiered};

@@ -31,6 +31,7 @@ pub fn default_settings() -> Settings {
         is_cheap: true,
         is_deleting: true,
         segment_bytes: 1 << 30,
+        segment_ms: 7 * DAY_MS,
         span_ms: 7 * DAY_MS,
         min_expired_bytes: 4 << 20,
         retention_ms: 7 * DAY_MS,

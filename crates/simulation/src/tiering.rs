@@ -236,6 +236,7 @@ impl Turn {
         let first = &waiting[..sealed_end.map_or(waiting.len(), |end| end - from)];
         state.untiered = Untiered {
             is_sealed: sealed_end.is_some(),
+            is_roll_deferred: false,
             first_append_ms: first.first().map(timestamp),
             largest_timestamp: first.last().map_or(0, timestamp),
             first_bytes: bytes(first.len()),

@@ -5,7 +5,7 @@ use strandline_config::{
     BrokerConfig, DynamicConfigs, Machine, Overrides, Sources, TopicConfig, TopicKind,
 };
 use strandline_metadata::RequestError;
-use strandline_simulation::{StartFault, World, default_settings, for_each_seed};
+use strandline_simulation::{ShortSegments, StartFault, World, default_settings, for_each_seed};
 
 /// Applies the broker's real retry rules to a simulated fault.
 fn retries(fault: StartFault) -> bool {
@@ -41,6 +41,24 @@ fn a_later_epoch_does_not_replace_the_records_of_a_cut() {
     assert!(World::run(5125, retries).counts()[0] > 0);
 }
 
+// K-8
+#[test]
+fn short_segments_share_a_budget_that_delays_nothing_else() {
+    for_each_seed(6, |seed| {
+        for partitions in [1, 12, 100] {
+            let run = ShortSegments::run(seed, partitions);
+            let is_prompt = partitions > 1 || (1..=30_000).contains(&run.longest_wait_ms);
+            assert!(
+                (20..=40).contains(&run.most_requests_per_minute)
+                    && is_prompt
+                    && run.unfairness <= 1
+                    && run.longest_overrun_ms <= 1000,
+                "{partitions} partitions: {run:?}"
+            );
+        }
+    });
+}
+
 #[test]
 fn the_simulated_defaults_are_those_of_a_new_cluster() {
     let machine = Machine {
@@ -67,6 +85,7 @@ fn the_simulated_defaults_are_those_of_a_new_cluster() {
         )
     );
     for (name, simulated, real) in [
+        ("segment.ms", ours.segment_ms, topic.segment_ms),
         ("retention.ms", ours.retention_ms, topic.retention_ms),
         (
             "retention.bytes",

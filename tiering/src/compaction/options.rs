@@ -38,6 +38,8 @@ pub struct CompactionReport {
     pub read_bytes: u64,
     /// Size of the new segment objects.
     pub written_bytes: u64,
+    /// Their number.
+    pub written_objects: u64,
     /// Size of the segment objects that they replace.
     pub replaced_bytes: u64,
     /// Size of the keys that did not fit into memory.

@@ -4,7 +4,11 @@ use strandline_config::{BrokerConfig, CompressionType, Overrides, TopicConfig, T
 use strandline_log::LogConfig;
 use strandline_metadata::Image;
 use strandline_records::{CheckDepth, Compression, TargetCompression, ValidateOptions};
+use strandline_tiering::MergeLimits;
 use strandline_types::{TopicName, size_or_zero};
+
+/// With this, a log that has many segments adds only six per hour.
+const CROWDED_SEGMENT_MS: i64 = 600_000;
 
 /// Returns a topic's settings on this node.
 pub fn topic_config(image: &Image, name: &TopicName, config: &BrokerConfig) -> TopicConfig {
@@ -29,6 +33,7 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
         local_retention_ms: topic.local_retention_ms,
         local_retention_bytes: topic.local_retention_bytes,
         min_expired_roll_bytes: 0,
+        crowded_segment_ms: crowded_segment_ms(topic),
         remote: topic.remote_storage_enable,
         remote_copy_disabled: topic.remote_log_copy_disable,
         delete: topic.cleanup_policy.delete,
@@ -43,6 +48,16 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
         flush_messages: topic.flush_messages,
         flush_ms: topic.flush_ms,
         producer_id_expiration_ms,
+    }
+}
+
+/// A longer segment must not keep its records on the disk or in the bucket for much longer.
+fn crowded_segment_ms(topic: &TopicConfig) -> i64 {
+    let span_ms = MergeLimits::span_ms(topic.segment_ms, topic.retention().ms);
+    let longest_ms = span_ms.min(CROWDED_SEGMENT_MS);
+    match topic.local_retention_ms {
+        ..0 => longest_ms,
+        local_ms => longest_ms.min(local_ms),
     }
 }
 

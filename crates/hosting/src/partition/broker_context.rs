@@ -10,6 +10,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_metadata::{ClusterImage, RewindHistory};
+use strandline_partition::tiering::budget::Budget;
 use strandline_partition::work::Pressures;
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Notify;
@@ -40,6 +41,8 @@ pub(crate) struct BrokerContext {
     pub(crate) produce_throttle: ProduceThrottle,
     /// The tasks that measure a pressure write it here. Take no other lock while holding this one.
     pub(crate) pressures: Mutex<Pressures>,
+    /// Take no other lock while holding this one.
+    pub(crate) budget: Mutex<Budget>,
     pub(crate) second_clock: SecondClock,
     pub(crate) unsettled_replicas: UnsettledReplicas,
     /// The rewinds, if the feature level has them. Take no other lock while holding this one.
@@ -86,6 +89,7 @@ impl BrokerContext {
             changed: Changed::default(),
             produce_throttle: ProduceThrottle::default(),
             pressures: Mutex::default(),
+            budget: Mutex::default(),
             second_clock: SecondClock::default(),
             unsettled_replicas,
             health: HealthState::default(),

@@ -1,4 +1,4 @@
-//! The work of compacting the chains that this broker leads. Rules: K-1 … K-5, L-40.
+//! The work of compacting the chains that this broker leads. Rules: K-1 … K-5, L-40, K-8.
 //!
 //! Rounds follow the `log.cleaner.…` settings, and count in the cleaner's metrics.
 
@@ -53,12 +53,13 @@ impl Work for Compaction {
         let mut status = CleanerStatus::default();
         let mut held = 0;
         for partition in led {
-            let Some(Round {
-                partition, plan, ..
-            }) = Round::plan(partition).await
-            else {
+            let Some(round) = Round::plan(partition).await else {
                 continue;
             };
+            let may_start = round.may_start();
+            let Round {
+                partition, plan, ..
+            } = round;
             status.max_dirty_ratio = status.max_dirty_ratio.max(plan.dirty_ratio);
             status.max_compaction_delay_ms = status.max_compaction_delay_ms.max(plan.overdue_ms);
             held += i64::from(plan.is_held);
@@ -71,7 +72,9 @@ impl Work for Compaction {
             }
             let rank = -plan.urgency();
             let is_heavy = false;
-            due.push((partition, Need { rank, is_heavy }));
+            if may_start {
+                due.push((partition, Need { rank, is_heavy }));
+            }
         }
         *self.status.lock() = status;
         self.metrics.held_partitions.set(held);
@@ -86,12 +89,15 @@ impl Work for Compaction {
 impl Compaction {
     async fn compact(self, partition: Arc<Partition>) -> Outcome {
         // The chain and the settings may have changed during the wait.
-        let Some(round) = Round::plan(partition)
-            .await
-            .filter(|round| round.plan.due_end.is_some())
-        else {
+        let Some(round) = Round::plan(partition).await else {
             return Outcome::SKIPPED;
         };
+        let is_paced = round.is_paced();
+        let may_start = round.may_start();
+        round.use_grant();
+        if !may_start {
+            return Outcome::SKIPPED;
+        }
         let partition = &round.partition.id;
         let began_ms = self.host.clock.monotonic_ms();
         let report = match round.run_in_background(&self.host).await {
@@ -109,6 +115,11 @@ impl Compaction {
             }
         };
         tracing::debug!(%partition, ?report, "a chain was compacted");
+        if is_paced {
+            let now_ms = self.host.clock.monotonic_ms();
+            let budget = &round.partition.broker_context.budget;
+            budget.lock().charge_round(report.written_objects, now_ms);
+        }
         warn_of_remains(&round, &report);
         let report = CleanReport {
             partition: partition.clone(),

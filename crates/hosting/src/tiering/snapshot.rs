@@ -4,6 +4,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use strandline_config::{BrokerConfig, TopicConfig};
 use strandline_env::Clock;
 use strandline_log::Log;
 use strandline_partition::Now;
@@ -31,6 +32,8 @@ pub fn is_due(partition: &Partition) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outlook {
     Due,
+    /// Its work waits for a grant of the broker's budget.
+    Waiting,
     /// It may need one before the end of the period.
     Soon,
     Idle,
@@ -45,6 +48,9 @@ pub(super) fn outlook(partition: &Partition, now: Now, period_end: Now) -> Outlo
     if plan::is_due(&state, now) {
         return Outlook::Due;
     }
+    if plan::wants_grant(&state, now) {
+        return Outlook::Waiting;
+    }
     if let Some(chain) = state
         .chain
         .as_mut()
@@ -57,7 +63,7 @@ pub(super) fn outlook(partition: &Partition, now: Now, period_end: Now) -> Outlo
     // The log cleaner reports no roll.
     let may_roll =
         state.untiered.first_append_ms.is_some() && partition.config().cleanup_policy.compact;
-    match may_roll || plan::is_due(&state, period_end) {
+    match may_roll || plan::is_due(&state, period_end) || plan::wants_grant(&state, period_end) {
         true => Outlook::Soon,
         false => Outlook::Idle,
     }
@@ -146,7 +152,8 @@ pub(super) fn settings(partition: &Partition) -> Settings {
         is_deleting: topic.cleanup_policy.delete,
         is_compacted: topic.cleanup_policy.compact,
         segment_bytes: log.segment_bytes,
-        span_ms: MergeLimits::span_ms(topic.segment_ms, topic.retention_ms).min(max_span_ms),
+        segment_ms: topic.segment_ms.saturating_sub(topic.segment_jitter_ms),
+        span_ms: MergeLimits::span_ms(topic.segment_ms, topic.retention().ms).min(max_span_ms),
         min_expired_bytes: log.min_expired_roll_bytes,
         retention_ms: retention.ms,
         retention_bytes: retention.bytes,
@@ -157,15 +164,19 @@ pub(super) fn settings(partition: &Partition) -> Settings {
         max_delay_ms: topic.strandline_tier_max_delay_ms,
         storage_class_after_ms: has_class.then_some(topic.strandline_tier_storage_class_after_ms),
         retention_check_interval_ms: broker.settings.log_retention_check_interval_ms,
-        // The object of a failed upload may have erased values.
-        sweep_interval_ms: broker.strandline.tier_sweep_interval_ms.min(
-            match topic.cleanup_policy.compact {
-                true => topic.max_compaction_lag_ms.max(MIN_ERASING_SWEEP_MS),
-                false => i64::MAX,
-            },
-        ),
+        sweep_interval_ms: sweep_interval_ms(&topic, &broker),
         // The large odd factor spreads a topic's partitions over the interval.
         phase_ms: topic_id.0.as_fields().0 ^ index.cast_unsigned().wrapping_mul(0x9e37_79b9),
+    }
+}
+
+/// Returns the time between a partition's sweeps, or 0 if it has none.
+pub fn sweep_interval_ms(topic: &TopicConfig, broker: &BrokerConfig) -> i64 {
+    let usual_ms = broker.strandline.tier_sweep_interval_ms;
+    match topic.cleanup_policy.compact {
+        // The object of a failed upload may have erased values.
+        true => usual_ms.min(topic.max_compaction_lag_ms.max(MIN_ERASING_SWEEP_MS)),
+        false => usual_ms,
     }
 }
 
@@ -213,6 +224,7 @@ pub(super) fn untiered(log: &Log, from: Offset) -> Untiered {
     let waiting = log.segments().suffix_from(from);
     Untiered {
         is_sealed,
+        is_roll_deferred: log.segments().is_roll_deferred(),
         first_append_ms: waiting.first_append_ms,
         largest_timestamp: waiting.first_largest_timestamp,
         first_bytes: waiting.first_bytes,

@@ -12,6 +12,7 @@ use strandline_log::LogError;
 use strandline_partition::tiering::{
     self as plan, Expiry, Position, Progress, Step, SweepStage, Turn,
 };
+use strandline_partition::work::Kind;
 use strandline_tiering::{ExpireRequest, MergeLimits, RemotePartition, Removal, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
@@ -27,10 +28,12 @@ const MERGE_SEGMENTS: usize = 24;
 
 type Done = Result<(), TieringError>;
 
-/// Runs one turn without the scheduler, which alone starts sweeps.
+/// Runs one turn without the scheduler, which alone starts sweeps and keeps to the budget.
 /// Returns `true` if there may be more to upload.
 pub async fn take_one_turn(partition: &Arc<Partition>, io: &Pool) -> Result<bool, TieringError> {
-    let mut turn = TierTurn::new(partition, partition.leader_epoch(), partition.chain(), io);
+    let epoch = partition.leader_epoch();
+    partition.with_progress(epoch, |progress| progress.grants.give(true));
+    let mut turn = TierTurn::new(partition, epoch, partition.chain(), io);
     let tiered = turn.run().await;
     turn.log_step_failures();
     tiered
@@ -157,6 +160,12 @@ impl<'a> TierTurn<'a> {
                 };
                 self.ranges = uploader.run(plan).await?;
                 self.turn.has_uploaded = self.ranges > 0;
+                if self.turn.has_uploaded {
+                    self.record(|progress| progress.grants.uploaded(plan.is_granted));
+                    if plan.is_granted {
+                        partition.ask_for(Kind::Compaction);
+                    }
+                }
                 // Followers can now free their disks.
                 partition.watchers.wake();
                 Ok(())

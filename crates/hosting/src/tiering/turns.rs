@@ -20,7 +20,7 @@ use crate::replica_manager::ReplicaManager;
 use crate::tiering::snapshot::Outlook;
 use crate::tiering::turn::TierTurn;
 use crate::tiering::upload::LARGE_BYTES;
-use crate::tiering::{demand, fencing, lag, snapshot};
+use crate::tiering::{demand, fencing, grants, lag, snapshot};
 use crate::work::scheduler::{Job, Scan, Work};
 use crate::work::visits::{MAX_PERIOD_MS, Visits};
 
@@ -90,6 +90,7 @@ impl Work for Turns {
         let now = snapshot::now(&self.host.clock);
         let mut led = self.visits.next(&self.host.replicas, now, MAX_PERIOD_MS);
         let checked = led.len();
+        let mut waiting = Vec::new();
         led.retain(|partition| {
             let outlook = match partition.failure(Kind::Tiering) {
                 // Only a turn can show that the failures are over.
@@ -103,8 +104,12 @@ impl Work for Turns {
             if outlook != Outlook::Idle {
                 self.visits.repeat(partition);
             }
+            if outlook == Outlook::Waiting {
+                waiting.push(Arc::clone(partition));
+            }
             outlook == Outlook::Due
         });
+        grants::give_next(self.host.replicas.broker_context(), &waiting);
         let lags: Vec<_> = led
             .iter()
             .map(|partition| large_upload(partition))

@@ -333,7 +333,7 @@ impl Appender {
         };
         let active = state.segments.active();
         let config = &state.config;
-        if should_roll(active, header, config, now_ms).is_some()
+        if should_roll(active, state.segments.len(), header, config, now_ms).is_some()
             || outgrows_disk(active, config, dir.reserve.disk_bytes())
         {
             self.local.roll(state, self.next_base(header), now_ms);

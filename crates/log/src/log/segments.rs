@@ -5,6 +5,7 @@ use std::sync::Arc;
 use strandline_types::Offset;
 
 use crate::local_log::LocalLog;
+use crate::roll;
 
 /// Size and age of the part of a log that starts at a given offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -66,6 +67,12 @@ impl LogSegments {
     /// Returns the number of local segments, including the active one.
     pub fn count(&self) -> usize {
         self.local.lock_state().segments.len()
+    }
+
+    /// Returns `true` if the active segment has outlasted `segment.ms`, because the log has many segments.
+    pub fn is_roll_deferred(&self) -> bool {
+        let state = self.local.lock_state();
+        roll::is_deferred(state.segments.active(), state.segments.len(), &state.config)
     }
 
     /// Returns the base offset of the active segment. All earlier segments are sealed.

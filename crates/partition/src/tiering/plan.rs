@@ -3,6 +3,7 @@
 //! | records are | if | see |
 //! |---|---|---|
 //! | uploaded | they are stable, and their sealed segments are due, they have waited too long, or a disk or a cut demands them | `upload`, `sealed.rs` |
+//! | | only `segment.ms` asks for it, and the broker's budget grants that | `budget.rs` |
 //! | sealed early | their disks have cost as much as their upload will | `roll` |
 //! | deleted from the bucket | they are below the log start, too old or too many | `expire` |
 //! | | the topic's own settings end its tiering, and no replica needs the bucket | `purge` |
@@ -18,7 +19,7 @@ use strandline_types::Offset;
 
 use crate::periodic::Now;
 use crate::tiering::progress::SweepStage;
-use crate::tiering::sealed::{ROLL_BYTE_MS, is_past_copy_lag, is_segment_due};
+use crate::tiering::sealed::{ROLL_BYTE_MS, is_asked_by_age, is_past_copy_lag, is_segment_due};
 use crate::tiering::state::{ChainState, LogState, Settings, State};
 use crate::tiering::step::{Expiry, Obstacle, Step, Turn, Upload};
 
@@ -70,6 +71,21 @@ pub fn is_due(state: &State, now: Now) -> bool {
 pub fn is_upload_due(state: &State, now: Now) -> bool {
     let chain = state.chain.filter(|_| state.settings.remote_storage_enable);
     chain.is_some_and(|chain| upload(state, &chain, now).is_some())
+}
+
+/// Returns `true` if an upload or a round waits for a grant of the broker's budget.
+pub fn wants_grant(state: &State, now: Now) -> bool {
+    let grants = &state.progress.grants;
+    grants.wants_round || !grants.may_upload && wants_granted_upload(state, now)
+}
+
+/// Returns `true` if a grant would make an upload due.
+pub fn wants_granted_upload(state: &State, now: Now) -> bool {
+    let settings = &state.settings;
+    settings.remote_storage_enable
+        && !settings.remote_log_copy_disable
+        && !state.progress.is_contested
+        && is_asked_by_age(settings, &state.untiered, now.wall_ms)
 }
 
 /// Returns the first step after rule number `passed`, and its number. Opening is number 1.
@@ -258,7 +274,9 @@ fn upload(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
         || state.pressures.is_above_watermark
             && untiered.is_sealed
             && is_past_copy_lag(settings, untiered, now.wall_ms);
-    if settings.remote_log_copy_disable || !is_due {
+    let is_granted =
+        !is_due && state.progress.grants.may_upload && wants_granted_upload(state, now);
+    if settings.remote_log_copy_disable || !(is_due || is_granted) {
         return None;
     }
     let from = state.next_to_upload();
@@ -280,7 +298,10 @@ fn upload(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
             from,
             limit,
             // A demand waits for its last record, or each commit could cause an upload.
-            is_late: is_late || state.is_demanded() && limit >= state.progress.demanded_end,
+            is_late: is_late
+                || state.is_demanded() && limit >= state.progress.demanded_end
+                || is_granted && untiered.is_roll_deferred,
+            is_granted,
             retention_ms: retention_of_uploads(settings),
         })
     })

@@ -5,6 +5,7 @@ use std::ops::Range;
 use strandline_types::Offset;
 
 use crate::periodic::Periodic;
+use crate::tiering::budget::Grants;
 
 /// Maximum delay before failed retention in the bucket is retried.
 const MAX_EXPIRY_WAIT_MS: i64 = 30_000;
@@ -41,6 +42,8 @@ pub struct Progress {
     pub has_table_files: bool,
     /// Whether this leader has found that no other replica has the records of a gap.
     pub has_recorded_gap: bool,
+    /// The use of the broker's budget for the work that only `segment.ms` asks for.
+    pub grants: Grants,
     pub(crate) next_expiry_ms: i64,
     pub(crate) has_expiry_failed: bool,
     waiting: Waiting,

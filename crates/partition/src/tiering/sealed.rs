@@ -1,21 +1,23 @@
 //! Decides when sealed segments are due for their upload, and which of them share an object. Rules: S-1, S-8.
 //!
 //! Requests cost the same for any size. Small segments therefore wait for further records, as long as
-//! one active segment with their records would. An upload then joins them.
+//! one active segment with their records would. An upload then joins them. If only `segment.ms` asks for
+//! an earlier upload, that needs a grant; see `budget.rs`.
 
 use strandline_types::Offset;
 
+use crate::tiering::budget::OBJECT_BYTES;
 use crate::tiering::state::{Settings, Untiered};
 use crate::tiering::step::Upload;
 
 /// 32 MiB-hours. At list prices, three disks have then cost about as much as an upload's requests.
 pub(super) const ROLL_BYTE_MS: u64 = (32 << 20) * 3_600_000;
-/// This many bytes are worth an object.
-const OBJECT_BYTES: u64 = 4 << 20;
 /// An upload keeps a file open for each of its segments.
 const MAX_JOINED: usize = 64;
 /// An upload starts a little after its delay has ended.
 const SCAN_SLACK_MS: i64 = 60_000;
+/// An upload delay up to this is shorter than the time between two grants.
+const PROMPT_DELAY_MS: i64 = 15_000;
 
 /// A local segment with records that an upload may take.
 #[derive(Debug, Clone, Copy, Default)]
@@ -55,7 +57,31 @@ pub fn is_segment_due(
     untiered.is_sealed
         && (is_disk_full
             || is_past_copy_lag(settings, untiered, now_ms)
-                && !awaits_records(settings, untiered, now_ms))
+                && (!has_time(settings, untiered, now_ms)
+                    || gains_by_upload(settings, untiered)
+                        && !is_rolled_by_age(settings, untiered, now_ms)))
+}
+
+/// Returns `true` if `segment.ms` asks for an upload.
+pub(super) fn is_asked_by_age(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
+    (untiered.is_sealed || untiered.is_roll_deferred)
+        && gains_by_upload(settings, untiered)
+        && is_rolled_by_age(settings, untiered, now_ms)
+        && is_past_copy_lag(settings, untiered, now_ms)
+        && !(1..=PROMPT_DELAY_MS).contains(&settings.max_delay_ms)
+}
+
+/// Compaction sees only uploaded records, and an object expires only as a whole. Without an upload
+/// delay, nothing else ends a quiet partition's wait.
+fn gains_by_upload(settings: &Settings, untiered: &Untiered) -> bool {
+    settings.is_compacted || untiered.span_ms > settings.span_ms || settings.max_delay_ms <= 0
+}
+
+/// Returns `true` if the records are old enough for `segment.ms` to have rolled their segment.
+fn is_rolled_by_age(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
+    untiered.first_append_ms.is_some_and(|since_ms| {
+        untiered.span_ms.max(now_ms.saturating_sub(since_ms)) > settings.segment_ms
+    })
 }
 
 /// Returns `false` if `remote.copy.lag.ms` and `remote.copy.lag.bytes` delay the first segment
@@ -84,19 +110,17 @@ pub(super) fn is_past_copy_lag(settings: &Settings, untiered: &Untiered, now_ms:
     by_age.max(by_size) != Some(false)
 }
 
-/// Returns `true` if the next object has room for more records, and nothing needs it yet.
-fn awaits_records(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
+/// Returns `true` if the next object has room for more records, and neither a disk nor the retention needs it yet.
+fn has_time(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
     let Some(first_append_ms) = untiered.first_append_ms else {
         return false;
     };
     let waited_ms = now_ms.saturating_sub(first_append_ms).max(0);
     let bytes = untiered.first_bytes.saturating_add(untiered.newer_bytes);
-    // Only the upload delay ends a quiet partition's wait, and compaction sees only uploaded records.
-    let may_wait = settings.max_delay_ms > 0 && !settings.is_compacted;
     let has_room = bytes < OBJECT_BYTES
         && bytes <= settings.segment_bytes
         && untiered.segments <= MAX_JOINED
-        && untiered.span_ms <= settings.span_ms;
+        && untiered.span_ms <= settings.longest_span_ms();
     let is_costly =
         settings.is_cheap && bytes.saturating_mul(waited_ms.unsigned_abs()) >= ROLL_BYTE_MS;
     // An active segment with old timestamps also stays until the next check of the retention.
@@ -109,7 +133,7 @@ fn awaits_records(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool
         || is_past(settings.local_retention_ms) && bytes >= settings.min_expired_bytes
         || u64::try_from(settings.local_retention_bytes)
             .is_ok_and(|limit| untiered.newer_bytes >= limit);
-    may_wait && has_room && !is_costly && !must_leave_disk
+    has_room && !is_costly && !must_leave_disk
 }
 
 /// Chooses the segments of an upload's object. `segments` starts with the one that has its first offset.
@@ -143,7 +167,7 @@ pub fn join(
         let fits = all.has_timestamps == next.has_timestamps
             && all.bytes < OBJECT_BYTES
             && longer.bytes <= settings.segment_bytes
-            && longer.span_ms() <= settings.span_ms;
+            && longer.span_ms() <= settings.longest_span_ms();
         if !is_due || !fits || all.next_offset >= upload.limit {
             break;
         }

@@ -48,7 +48,9 @@ pub struct Settings {
     pub is_compacted: bool,
     /// `segment.bytes`.
     pub segment_bytes: u64,
-    /// The time that the timestamps of joined segments may cover.
+    /// `segment.ms`, less the greatest jitter.
+    pub segment_ms: i64,
+    /// The time that the timestamps of joined segments should cover at most.
     pub span_ms: i64,
     /// `local.retention.ms` does not cause the upload of fewer bytes.
     pub min_expired_bytes: u64,
@@ -103,7 +105,9 @@ pub struct LogState {
 pub struct Untiered {
     /// Whether their first segment is sealed.
     pub is_sealed: bool,
-    /// When that segment got its first record. `None` if no record waits.
+    /// Whether the active segment has outlasted `segment.ms`, because the log has many segments.
+    pub is_roll_deferred: bool,
+    /// When the first segment got its first record. `None` if no record waits.
     pub first_append_ms: Option<i64>,
     /// The timestamp from which retention measures the age of that segment.
     pub largest_timestamp: i64,
@@ -138,6 +142,14 @@ pub struct ChainState {
     pub has_deleted_due: bool,
     /// Whether another writer has continued the chain after this process.
     pub was_taken_over: bool,
+}
+
+impl Settings {
+    /// Returns the time that the timestamps of joined segments may cover. The bound on erasure allows
+    /// what an active segment collects during the upload delay.
+    pub(crate) fn longest_span_ms(&self) -> i64 {
+        self.span_ms.max(self.max_delay_ms)
+    }
 }
 
 impl State {

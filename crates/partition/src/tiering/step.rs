@@ -54,6 +54,8 @@ pub struct Upload {
     pub limit: Offset,
     /// Whether the first record cannot wait, so that a part of a segment is enough.
     pub is_late: bool,
+    /// Whether only a grant of the broker's budget makes it due.
+    pub is_granted: bool,
     /// If set, the same manifest expires the segments that are older, in ms.
     pub retention_ms: Option<i64>,
 }
@@ -107,6 +109,7 @@ impl Upload {
             from: offsets.start,
             limit: offsets.end,
             is_late: true,
+            is_granted: false,
             retention_ms: None,
         }
     }

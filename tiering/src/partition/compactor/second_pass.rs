@@ -48,6 +48,7 @@ pub(super) async fn run(
         horizon_ms => written.and_then(|report| Ok((horizon_ms?, report)))?,
     };
     round.report.written_bytes = written.written_bytes;
+    round.report.written_objects = written.written_objects;
     round.report.replaced_bytes = written.replaced_bytes;
     Ok(horizon_ms)
 }

@@ -47,6 +47,7 @@ impl Writer<'_> {
         let mut staged = Vec::new();
         while let Some((next, old)) = uploads.try_next().await? {
             report.written_bytes += next.object.entry.object_bytes;
+            report.written_objects += 1;
             staged.push(next);
             let Some(end) = old.last().map(SegmentEntry::next_offset) else {
                 continue;

@@ -113,6 +113,38 @@ impl Round {
         })
     }
 
+    /// Returns `true` if the round is due, and only `segment.ms` has caused that (K-8).
+    pub(super) fn is_paced(&self) -> bool {
+        let plan = &self.plan;
+        let is_paced = self.partition.with_progress(self.epoch, |progress| {
+            progress
+                .grants
+                .is_round_paced(plan.overdue_ms > 0, plan.dirty_bytes)
+        });
+        plan.due_end.is_some() && is_paced == Some(true)
+    }
+
+    /// Returns `true` if the round is due, and need not wait for a grant. Otherwise asks for one.
+    pub(super) fn may_start(&self) -> bool {
+        let is_paced = self.is_paced();
+        let must_wait = self.partition.with_progress(self.epoch, |progress| {
+            progress.grants.ask_for_round(is_paced)
+        });
+        if must_wait == Some(true) {
+            // The scan for tiering hands out the grants.
+            self.partition.note_change();
+        }
+        self.plan.due_end.is_some() && must_wait == Some(false)
+    }
+
+    /// Uses up the grant, unless the round only waits for the topic's table.
+    pub(super) fn use_grant(&self) {
+        if !self.plan.is_held {
+            self.partition
+                .with_progress(self.epoch, |progress| progress.grants.end_round());
+        }
+    }
+
     /// Returns `false` once the term has ended, or the topic keeps records that this round would remove.
     pub(super) fn is_wanted(&self) -> bool {
         let now = self.partition.config();

@@ -18,6 +18,7 @@ fn idle() -> State {
             retention_ms: -1,
             retention_bytes: -1,
             max_delay_ms: 5_000,
+            segment_ms: DAY_MS,
             retention_check_interval_ms: 60_000,
             ..Settings::default()
         },
@@ -97,6 +98,7 @@ fn upload_to(limit: Offset, is_late: bool) -> Step {
         from: 10,
         limit,
         is_late,
+        is_granted: false,
         retention_ms: None,
     })
 }
@@ -113,6 +115,49 @@ fn stable_records_are_uploaded_when_sealed_or_late() {
     ] {
         let expected = is_late.then_some(upload_to(20, true));
         assert_eq!(work_at(&idle(), after(waited_ms)), expected.as_slice());
+    }
+}
+
+// K-8
+#[test]
+fn only_an_upload_that_nothing_but_segment_ms_asks_for_needs_a_grant() {
+    let mut state = sealed();
+    state.settings = Settings {
+        is_compacted: true,
+        segment_ms: 100,
+        segment_bytes: 1 << 30,
+        span_ms: DAY_MS,
+        max_delay_ms: 20_000,
+        local_retention_ms: -1,
+        local_retention_bytes: -1,
+        ..state.settings
+    };
+    state.untiered.first_append_ms = Some(NOW.wall_ms - 101);
+    assert!(work(&state).is_empty() && wants_grant(&state, NOW));
+    assert_eq!(work_at(&state, after(20_001)), [upload_to(20, true)]);
+    let demands: [fn(&mut State); 5] = [
+        |state| state.log.is_disk_full = true,
+        |state| state.pressures.is_above_watermark = true,
+        |state| state.untiered.newer_bytes = 4 << 20,
+        |state| state.progress.demanded_end = 30,
+        |state| state.settings.segment_ms = DAY_MS,
+    ];
+    for demand in demands {
+        let mut state = state.clone();
+        demand(&mut state);
+        assert_eq!(work(&state), [upload_to(20, false)]);
+    }
+    state.progress.grants.give(true);
+    assert!(!wants_grant(&state, NOW));
+    for is_roll_deferred in [false, true] {
+        state.untiered.is_sealed = !is_roll_deferred;
+        state.untiered.is_roll_deferred = is_roll_deferred;
+        let granted = Upload {
+            is_late: is_roll_deferred,
+            is_granted: true,
+            ..Upload::of_all(10..20)
+        };
+        assert_eq!(work(&state), [Step::Upload(granted)]);
     }
 }
 

@@ -10,6 +10,7 @@ fn settings() -> Settings {
         is_cheap: true,
         is_deleting: true,
         segment_bytes: 1 << 30,
+        segment_ms: 168 * HOUR_MS,
         span_ms: 24 * HOUR_MS,
         min_expired_bytes: 1 << 20,
         retention_ms: 2000 * HOUR_MS,
@@ -28,6 +29,7 @@ fn small_segments_wait_as_long_as_an_active_one() {
         let mut settings = settings();
         let mut untiered = Untiered {
             is_sealed: true,
+            is_roll_deferred: false,
             first_append_ms: Some(NOW_MS - 10 * HOUR_MS),
             largest_timestamp: NOW_MS - 100 * HOUR_MS,
             first_bytes: 1000,
@@ -88,6 +90,7 @@ fn joined(change: impl Fn(&mut Settings, &mut Upload, &mut [Segment])) -> Joined
         from: 0,
         limit: 1000,
         is_late: false,
+        is_granted: false,
         retention_ms: None,
     };
     change(&mut settings, &mut upload, &mut segments);
@@ -98,7 +101,13 @@ fn joined(change: impl Fn(&mut Settings, &mut Upload, &mut [Segment])) -> Joined
 #[test]
 fn an_object_stays_within_its_span_size_and_files() {
     assert_eq!(joined(|_, _, _| {}).end, 240);
-    assert_eq!(joined(|settings, _, _| settings.span_ms = 1).end, 10);
+    let within = |delay_ms| {
+        joined(|settings, _, _| {
+            settings.span_ms = 1;
+            settings.max_delay_ms = delay_ms;
+        })
+    };
+    assert_eq!((within(1).end, within(3 * HOUR_MS).end), (10, 30));
     assert_eq!(joined(|settings, _, _| settings.span_ms = NOW_MS).end, 640);
     assert_eq!(
         joined(|settings, _, _| settings.segment_bytes = 3999).end,
