@@ -129,12 +129,19 @@ groups:
           summary: "The uploads of {{ $value }} partitions are overdue"
           runbook_url: docs/operations/alerts.md#strandlineuploadsoverdue
       - alert: StrandlineRecoveryPointStale
-        expr: max by (job, namespace) (strandline_recovery_point_age_seconds{job="strandline"}) > 300
+        expr: max by (job, namespace) (strandline_recovery_cut_age_seconds{job="strandline"}) > 300
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A rebuild from the bucket would lose the last {{ $value | humanizeDuration }}"
           runbook_url: docs/operations/alerts.md#strandlinerecoverypointstale
+      - alert: StrandlineUploadsPaused
+        expr: max by (job, namespace, topic) (strandline_unprotected_age_seconds{job="strandline",reason="uploads_paused"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A rebuild from the bucket would lose the last {{ $value | humanizeDuration }} of {{ $labels.topic }}"
+          runbook_url: docs/operations/alerts.md#strandlineuploadspaused
       - alert: StrandlineProducersThrottled
         expr: rate(strandline_disk_throttle_seconds_total{job="strandline"}[5m]) > 0.1
         for: 10m

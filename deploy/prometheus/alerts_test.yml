@@ -346,7 +346,7 @@ tests:
   - name: "RecoveryPointStale: the export has stopped"
     interval: 1m
     input_series:
-      - {series: 'strandline_recovery_point_age_seconds{job="strandline",instance="a"}', values: 20 600x9}
+      - {series: 'strandline_recovery_cut_age_seconds{job="strandline",instance="a"}', values: 20 600x9}
     alert_rule_test:
       - {alertname: StrandlineRecoveryPointStale, eval_time: 5m}
       - alertname: StrandlineRecoveryPointStale
@@ -356,6 +356,20 @@ tests:
             exp_annotations:
               summary: A rebuild from the bucket would lose the last 10m 0s
               runbook_url: docs/operations/alerts.md#strandlinerecoverypointstale
+  - name: "UploadsPaused: a paused topic counts, but one without tiering does not"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_unprotected_age_seconds{job="strandline",instance="a",topic="t",reason="uploads_paused"}', values: 20 600x9}
+      - {series: 'strandline_unprotected_age_seconds{job="strandline",instance="a",topic="u",reason="not_tiered"}', values: 600x10}
+    alert_rule_test:
+      - {alertname: StrandlineUploadsPaused, eval_time: 5m}
+      - alertname: StrandlineUploadsPaused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, topic: t}
+            exp_annotations:
+              summary: A rebuild from the bucket would lose the last 10m 0s of t
+              runbook_url: docs/operations/alerts.md#strandlineuploadspaused
   - name: "DeadLettersFailing: lasting failures count, but a single one does not"
     interval: 1m
     input_series:

@@ -34,7 +34,9 @@ def wipe(*nodes):
 def await_cut(node):
     """Waits until the recovery catalogue has everything that was acknowledged before the call."""
     since = time.time()
-    wait_until(lambda: time.time() - since > node.metric("strandline_recovery_point_age_seconds") + 0.002, "the next cut", LIMIT_S, 0.1)
+    # Release 0.6.0 has only the second metric.
+    name = next(it for it in ("strandline_recovery_cut_age_seconds", "strandline_recovery_point_age_seconds") if node.metric(it) is not None)
+    wait_until(lambda: time.time() - since > node.metric(name) + 0.002, "the next cut", LIMIT_S, 0.1)
 
 
 class Report:

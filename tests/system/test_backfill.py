@@ -18,12 +18,16 @@ def test_a_backfill_is_named_and_survives_until_the_retention_is_raised(operate)
     api, node = Api(site.nodes[1].http), site.nodes[1]
     site.create("local", LOCAL)
     written = {"local": site.write("local", numbered("local"), MONTH_MS), "cold": site.history("cold", age_ms=MONTH_MS)}
-    eventually(lambda: [it["topics"] for it in api("health")["findings"]] == [["cold", "local"]], "the finding")
+
+    def warned():
+        return [it["topics"] for it in api("health")["findings"] if it["severity"] != "ok"]
+
+    eventually(lambda: warned() == [["cold", "local"]], "the finding")
     assert node.metric("strandline_past_retention_age_seconds", topic="cold") >= MONTH_MS // 1000
     assert "topic cold receives records" in succeeded(site.command("cluster", "--check"))
     for topic in written:
         site.alter(topic, {"retention.ms": 3 * MONTH_MS})
-    eventually(lambda: not api("health")["findings"], "the end of the finding")
+    eventually(lambda: not warned(), "the end of the finding")
     assert json.loads(succeeded(site.command("cluster", "--json")))["past_retention"] == []
     assert {topic: site.read(topic) for topic in written} == written
 

@@ -80,7 +80,7 @@ impl Participant {
                 true => Background::default(),
                 false => Background::threads("export"),
             },
-            metrics: ExportMetrics::register(registry, &host.config, &host.clock),
+            metrics: ExportMetrics::register(registry, &host.clock),
             last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
             refused: AtomicUsize::new(0),
@@ -319,6 +319,11 @@ impl Participant {
         let exported = complete.map(|(id, index, _)| (*id, *index)).collect();
         self.with(id, |attempt| attempt.exported = Some(exported))?;
         Ok(reply)
+    }
+
+    /// Returns the time of the newest cut that has all partitions, or of this broker's start if it knows none.
+    pub(crate) fn cut_ms(&self) -> i64 {
+        self.metrics.recovery_point_ms()
     }
 
     pub(crate) fn recovery(&self) -> Recovery {

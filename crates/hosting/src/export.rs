@@ -5,3 +5,4 @@ pub(crate) mod captured;
 pub(crate) mod error;
 mod source;
 pub(crate) mod tail;
+pub(crate) mod unprotected;

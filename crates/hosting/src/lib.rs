@@ -49,6 +49,7 @@ pub use export::busy::BusyUploads;
 pub use export::captured::Captured;
 pub use export::error::ExportError;
 pub use export::tail::{TailEnd, export_tail, tail_end};
+pub use export::unprotected::{Exposure, Unprotected, unprotected_topics};
 pub use host::Host;
 pub use led_partition::{CommitHold, LedPartition};
 pub use partition::chain::Chain;

@@ -1,11 +1,12 @@
 //! Describes the plan of a rebuild, and its result.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use strandline_metadata::Image;
 use strandline_recovery::Content;
 
-use crate::progress::time;
+use crate::progress::{count, time};
 use crate::rebuild::plan::{Plan, Planned};
 use crate::rebuild::schemas;
 use crate::rebuild::source::Source;
@@ -16,11 +17,19 @@ use crate::table::align_within;
 pub(super) fn plan(source: &Source, plan: &Plan) -> String {
     let id = source.image.cluster_id();
     let point = time(source.recovery_point_ms);
+    let losses = losses(source, plan);
+    let exceptions = match losses.len() {
+        0 => String::new(),
+        topics => format!(" for all but {}", count(topics as u64, "topic")),
+    };
     let mut text = format!(
-        "Cluster {id}, cut {}, recovery point {point}\n\n",
+        "Cluster {id}, cut {}, recovery point {point}{exceptions}\n\n",
         source.cut.number
     );
     text += &partitions(source, plan.partitions.iter());
+    for loss in losses {
+        let _ = write!(text, "\n{loss}");
+    }
     let omitted = source
         .omitted
         .iter()
@@ -35,6 +44,54 @@ pub(super) fn plan(source: &Source, plan: &Plan) -> String {
         let _ = write!(text, "\nNote: {note}");
     }
     text
+}
+
+/// Returns a line for each topic that lacks records from before the cluster's recovery point.
+fn losses(source: &Source, plan: &Plan) -> Vec<String> {
+    let mut topics = BTreeMap::<&str, Vec<&Planned>>::new();
+    for partition in plan.partitions.iter().filter(|it| it.is_incomplete()) {
+        let name = partition.id.topic.as_str();
+        topics.entry(name).or_default().push(partition);
+    }
+    let line = |(name, partitions): (&str, Vec<&Planned>)| {
+        let ranges = partitions.iter().flat_map(|it| it.layout.missing());
+        let amount = match ranges.map(|range| range.end.abs_diff(range.start)).sum() {
+            0 => "an unknown number of records".to_owned(),
+            records => format!("{} that it had at the cut", count(records, "record")),
+        };
+        let points = partitions
+            .iter()
+            .map(|it| it.recovery_point_ms(source.recovery_point_ms));
+        let since = match points.min() {
+            Some(point_ms @ 1..) => format!(", and is complete only up to {}", time(point_ms)),
+            _ => String::new(),
+        };
+        let why = partitions.iter().find_map(|it| cause(source, it));
+        format!(
+            "Topic {name} loses {amount}{since}: {}",
+            why.unwrap_or("see its partitions")
+        )
+    };
+    topics.into_iter().map(line).collect()
+}
+
+/// Names the setting that has kept a partition's last records out of the bucket.
+fn cause(source: &Source, partition: &Planned) -> Option<&'static str> {
+    partition.layout.missing_at_end.as_ref()?;
+    let own = source.image.configs().topic(&partition.id.topic);
+    let paused = own.and_then(|own| own.get("remote.log.copy.disable"));
+    match partition.exported.as_ref()?.content {
+        Content::Nothing => Some("it was neither tiered nor compacted"),
+        Content::OnlyTiered
+            if paused.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) =>
+        {
+            Some("remote.log.copy.disable=true had paused its uploads")
+        }
+        Content::OnlyTiered => {
+            Some("its tiering was off, or the cuts had strandline.recovery.untiered.enable=false")
+        }
+        Content::Compacted | Content::Untiered => None,
+    }
 }
 
 /// Returns a table with one line for each partition.

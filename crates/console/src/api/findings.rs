@@ -190,7 +190,6 @@ pub(super) fn of(
         });
     }
     all.extend(of_zones(health));
-    all.sort_by_key(|finding| finding.severity);
     all
 }
 

@@ -1,5 +1,7 @@
 //! Collects the facts about the brokers, the quorum and the partitions.
 
+mod losses;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::response::Response;
@@ -36,6 +38,7 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
     let (reports, quorum) = &*status?;
     let (partitions, load) = count(&call);
     let config = call.client.node.host.config.get();
+    let losses = Vec::from_iter(reports.each.iter().flat_map(|report| &report.1.losses));
     let mut health = Health {
         status: Severity::Ok,
         findings: Vec::new(),
@@ -93,6 +96,16 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         ),
     };
     health.findings = findings::of(&health, &partitions, &topics, &reports.each, &broken_links);
+    let may_see = |topic: &str| call.may_see(topic);
+    health
+        .findings
+        .extend(losses::findings(&losses, may_see, health.as_of_ms));
+    health.findings.sort_by_key(|finding| finding.severity);
+    // Until here, it is the time of the newest cut.
+    health.recovery_point_ms = health.recovery_point_ms.map(|cut_ms| {
+        let delayed = losses.iter().filter(|loss| loss.delays_recovery_point);
+        delayed.map(|loss| loss.since_ms).fold(cut_ms, i64::min)
+    });
     health.status = health
         .findings
         .first()

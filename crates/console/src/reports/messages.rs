@@ -75,6 +75,20 @@ pub(crate) struct Status {
     /// The listeners that serve clients from public addresses without a login.
     #[serde(default)]
     pub(crate) exposed_listeners: Vec<String>,
+    /// What a rebuild would lose of the led partitions, because the cuts leave it out.
+    #[serde(default)]
+    pub(crate) losses: Vec<Loss>,
+}
+
+/// The records of one topic that are in neither a chain nor a cut.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Loss {
+    pub(crate) topic: String,
+    /// The name of an `Exposure`.
+    pub(crate) reason: String,
+    pub(crate) records: u64,
+    pub(crate) since_ms: i64,
+    pub(crate) delays_recovery_point: bool,
 }
 
 /// A broker's counters of traffic at one moment.

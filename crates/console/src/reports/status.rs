@@ -1,11 +1,11 @@
 //! Lists this broker's disks and faults.
 
 use strandline_hosting::tiering::lag;
-use strandline_hosting::{health, history, repair};
+use strandline_hosting::{health, history, repair, unprotected_topics};
 
 use crate::backend::Node;
 use crate::model::health::Disk;
-use crate::reports::messages::Status;
+use crate::reports::messages::{Loss, Status};
 
 /// Uploads that fail for a shorter time need no operator.
 const MIN_FAILING_MS: i64 = 10_000;
@@ -45,7 +45,17 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
     let now_ms = host.clock.now_ms();
     let assigned = image.topics().iter().flat_map(|topic| topic.partitions());
     let damage = repair::findings(host);
+    let recovery = node.backend.recovery();
+    let unprotected = unprotected_topics(host, recovery.point_ms.unwrap_or(started_ms));
+    let losses = unprotected.into_iter().map(|(topic, loss)| Loss {
+        topic,
+        reason: loss.exposure.name().to_owned(),
+        records: loss.records,
+        since_ms: loss.since_ms,
+        delays_recovery_point: loss.exposure.delays_recovery_point(),
+    });
     let mut status = Status {
+        losses: losses.collect(),
         has_refused_tls_files: node.backend.has_refused_tls_files(),
         exposed_listeners: node.backend.exposed_listeners(),
         damaged_on_disk: damage.on_disk,
@@ -56,7 +66,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_ms,
         disks: disks.collect(),
-        recovery: node.backend.recovery(),
+        recovery,
         is_store_failing: verdict.has_no_bucket || health::is_store_down(host),
         is_unreachable: verdict.is_unreachable,
         is_metadata_log_hanging: node.metadata.is_log_hanging(),

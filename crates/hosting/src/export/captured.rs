@@ -29,6 +29,8 @@ pub struct Captured {
     last_stable: Offset,
     /// Set if compaction may have erased values that the catalogue still has: the log's `cleanings`.
     pub erasure: Option<u32>,
+    /// The time of the capture, in ms since the Unix epoch.
+    taken_ms: i64,
     _compaction_limit: Option<Arc<Offset>>,
 }
 
@@ -49,6 +51,7 @@ impl Captured {
             erasure: due_erasure(&partition, host),
             offsets: start..log.high_watermark().max(start),
             last_stable: last_stable.max(start),
+            taken_ms: host.clock.now_ms(),
             _compaction_limit: limit,
             partition,
         })
@@ -61,19 +64,7 @@ impl Captured {
 
     /// Returns which records the catalogue should hold.
     pub fn content(&self, with_untiered: bool) -> Content {
-        let config = self.partition.config();
-        if self.partition.is_compacted_locally() {
-            Content::Compacted
-        } else if !config.remote_storage_enable {
-            Content::Nothing
-        } else if with_untiered
-            && self.partition.chain().exists()
-            && !config.remote_log_copy_disable
-        {
-            Content::Untiered
-        } else {
-            Content::OnlyTiered
-        }
+        content(&self.partition, with_untiered)
     }
 
     /// Records that a cut with this partition was committed. A partition that the cut lacks gains
@@ -84,10 +75,26 @@ impl Captured {
             self.partition
                 .with_exports(|exports| exports.erased = Some((cleanings, now_ms)));
         }
+        if is_exported {
+            self.note_records(host);
+        }
         self.partition.set_cut(match is_exported {
             // A rebuild aborts the open transactions, so a table must not get their records yet.
             true => self.offsets.start..self.last_stable,
             false => Offset::MAX..Offset::MAX,
+        });
+    }
+
+    fn note_records(&self, host: &Host) {
+        let content = self.content(host.config.get().strandline.recovery_untiered_enable);
+        let tiered_end = self.partition.tiered_end().max(self.offsets.start);
+        self.partition.with_exports(|exports| {
+            if content.has_records() {
+                exports.end = self.offsets.end;
+            }
+            if exports.end.max(tiered_end) >= self.offsets.end {
+                exports.complete_ms = Some(self.taken_ms);
+            }
         });
     }
 
@@ -133,7 +140,11 @@ impl Captured {
         let mut export = Export::new(content, self.offsets.clone(), tiered_end, resume, &facts())?;
         loop {
             let read = match export.next(&facts())? {
-                Step::Done(update) => return Ok(update),
+                Step::Done(update) => {
+                    let kept_end = update.is_continued.then_some(resume.offsets.end);
+                    partition.with_exports(|exports| exports.end = kept_end.unwrap_or(0));
+                    return Ok(update);
+                }
                 Step::Probe(range) => {
                     source::read(partition, range, &host.io).await?;
                     continue;
@@ -182,6 +193,20 @@ impl Captured {
             // This comes last, so that all other facts are from the term.
             is_deposed: partition.current_epoch().is_none(),
         }
+    }
+}
+
+/// Returns which records of the partition the catalogue should hold.
+pub(super) fn content(partition: &LedPartition, with_untiered: bool) -> Content {
+    let config = partition.config();
+    if partition.is_compacted_locally() {
+        Content::Compacted
+    } else if !config.remote_storage_enable {
+        Content::Nothing
+    } else if with_untiered && partition.chain().exists() && !config.remote_log_copy_disable {
+        Content::Untiered
+    } else {
+        Content::OnlyTiered
     }
 }
 

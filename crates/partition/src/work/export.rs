@@ -23,6 +23,10 @@ pub struct Exports {
     pub damaged_at: Option<Offset>,
     /// The log's cleanings at the last erasure, and its time. A new leader does not know what the catalogue has.
     pub erased: Option<(u32, i64)>,
+    /// The offset after the records in the newest cut.
+    pub end: Offset,
+    /// The time of the last cut at which the bucket had all records, in ms since the Unix epoch.
+    pub complete_ms: Option<i64>,
 }
 
 impl Exports {
