@@ -55,7 +55,7 @@ async fn listing_without_the_key_confirms_the_404() {
     for scheme in SCHEMES {
         let (server, bucket) = store(scheme).await;
         server.on(listing(scheme), vec![page(scheme, "p/k2", ""); 2]);
-        server.on("/p/k ", vec![reply(404, ""); 3]);
+        server.on("k HTTP", vec![reply(404, ""); 3]);
         assert!(bucket.get("k").await.unwrap_err().is_not_found());
         assert!(bucket.head("k").await.unwrap_err().is_not_found());
         assert_eq!(server.requests("prefix=p%2Fk").len(), 2, "{scheme}");
@@ -69,7 +69,7 @@ async fn request_for_a_listed_key_is_repeated() {
         let (server, bucket) = store(scheme).await;
         let pages = [page(scheme, "p/k2", "more"), page(scheme, "p/k", "")];
         server.on(listing(scheme), pages);
-        server.on("/p/k ", [reply(404, ""), object("x")]);
+        server.on("k HTTP", [reply(404, ""), object("x")]);
         assert_eq!(bucket.get("k").await.unwrap(), "x");
     }
 }
