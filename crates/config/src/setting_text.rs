@@ -8,6 +8,8 @@ use crate::topic::topic_setting;
 use crate::units::{SIZES, TIMES, duration_ms, rate_bytes, size_bytes, spell_duration, spell_size};
 use crate::value::ConfigType;
 
+/// The parser of durations counts the unit `ms` in nanoseconds, so a higher number overflows it.
+const MAX_MS_WITH_UNIT: i64 = (u64::MAX / 1_000_000) as i64;
 const CLEAR_UNIT: &str = "a duration with a clear unit, because a short one removes data and m means minutes: write min for minutes, months, or d for days";
 
 /// Splits `NAME=VALUE`.
@@ -94,8 +96,8 @@ pub fn with_unit(name: &str, value: &str) -> Option<String> {
     let exact =
         |units: &[(&'static str, i64)]| units.iter().copied().find(|unit| number % unit.1 == 0);
     let (unit, factor) = match name.rsplit('.').next()? {
-        // The highest number stands for no limit.
-        "ms" if number < i64::MAX => exact(&TIMES).unwrap_or(("ms", 1)),
+        "ms" if number <= MAX_MS_WITH_UNIT => exact(&TIMES).unwrap_or(("ms", 1)),
+        "ms" => exact(&TIMES)?,
         "bytes" => exact(&SIZES)?,
         _ => return None,
     };
@@ -186,7 +188,7 @@ mod tests {
         }
         assert_eq!(with_unit("a.ms", "5400000").unwrap(), "90min");
         assert_eq!(with_unit("a.ms", "1001").unwrap(), "1001ms");
-        assert_eq!(with_unit("a.ms", &i64::MAX.to_string()), None);
+        assert_eq!(with_unit("a.ms", &(MAX_MS_WITH_UNIT + 1).to_string()), None);
         assert_eq!(with_unit("a.bytes", "1001"), None);
     }
 
@@ -234,7 +236,7 @@ mod tests {
     #[test]
     fn a_printed_value_can_be_typed_again() {
         let name = "retention.ms";
-        for ms in [1, 90, 999, 1001, 360_000, 86_400_000, i64::MAX - 1] {
+        for ms in [1, 90, 999, 1001, 360_000, 86_400_000, MAX_MS_WITH_UNIT] {
             let value = ms.to_string();
             for printed in [with_unit(name, &value).unwrap(), as_input(name, &value)] {
                 assert_eq!(parse_value(name, &printed).unwrap(), value);
