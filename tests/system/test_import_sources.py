@@ -89,9 +89,10 @@ def test_fetches_wait_for_a_slow_source(relay, source, site, moving):
 
 def test_a_partition_whose_reads_fail_holds_up_no_other(relay, source, site, moving):
     def change(call):
-        if call.api == "Fetch" and (call.request["SessionEpoch"] >= 0 or call.request["Topics"][0]["Topic"] == "cold"):
-            return without_records(call)
-        return None
+        if call.api != "Fetch":
+            return None
+        is_cold = any(b"cold" in bytes(it["Records"] or b"") for it in fetched(call.forward()))
+        return without_records(call) if is_cold or call.request["SessionEpoch"] >= 0 else None
 
     fill(source, "cold")
     written = fill(source, "schemas", COMPACTED)
