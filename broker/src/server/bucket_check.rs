@@ -233,6 +233,8 @@ async fn try_unlock(
         tier,
         previous_epoch: recorded.or(broker.previous_epoch),
     };
+    // This spares the other copy a probe at each attempt.
+    location_claims::yield_to_others(&split_brain).await?;
     let found = check(&split_brain).await?;
     let CheckedBucket {
         ref identity,
