@@ -10,7 +10,7 @@ mod groups;
 mod read_only;
 mod records;
 mod refusals;
-mod security;
+pub(crate) mod security;
 mod share_groups;
 pub(crate) mod transactions;
 

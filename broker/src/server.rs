@@ -16,6 +16,7 @@ mod metadata;
 mod older_cluster;
 mod older_metadata;
 mod open;
+mod password_files;
 mod registration;
 mod replay;
 mod sasl;
@@ -271,6 +272,7 @@ fn start_tasks(
     strandline_hosting::work::start_repairs(&broker.host(), shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);
+    password_files::start(broker, shutdown);
     followers::start(broker, shutdown);
     tier::maintain_parcels(broker, shutdown);
     group_tracking::start(broker, shutdown);

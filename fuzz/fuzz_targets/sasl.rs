@@ -22,13 +22,14 @@ struct AnyUser;
 
 impl ScramUsers for AnyUser {
     /// Returns a credential that no password matches.
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        (user != "unknown").then(|| ScramCredential {
+    fn credentials(&self, user: &str, mechanism: ScramMechanism) -> Vec<ScramCredential> {
+        let credential = (user != "unknown").then(|| ScramCredential {
             salt: user.into(),
             stored_key: vec![0; mechanism.hash_bytes()],
             server_key: vec![0; mechanism.hash_bytes()],
             iterations: 4096,
-        })
+        });
+        Vec::from_iter(credential)
     }
 }
 

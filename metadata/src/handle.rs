@@ -23,6 +23,7 @@ use crate::controller::partitions::{AlterPartition, Election, ElectionResult, Re
 use crate::controller::producer_ids::ProducerIdBlock;
 use crate::controller::quotas::AlterQuotas;
 use crate::controller::reassignments::Reassign;
+use crate::controller::scram::ScramChange;
 use crate::controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
@@ -34,7 +35,7 @@ use crate::member::Member;
 use crate::options::{ClusterOptions, MetadataOptions};
 use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::{Eraser, QuorumState};
-use crate::record::{Listener, UserScramCredentialRecord};
+use crate::record::Listener;
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CatchUp, CreateAcls,
     CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
@@ -425,7 +426,7 @@ impl Metadata {
     /// Stores or removes SCRAM credentials. Returns one result per change, in request order.
     pub async fn alter_scram(
         &self,
-        changes: Vec<UserScramCredentialRecord>,
+        changes: Vec<ScramChange>,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
         self.member.submit(AlterScram { changes }).await
     }

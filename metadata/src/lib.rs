@@ -49,6 +49,7 @@ pub use controller::partitions::{AlterPartition, Election, ElectionResult, Repli
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use controller::quotas::{AlterQuotas, QuotaAlteration};
 pub use controller::reassignments::{NewReplicas, Reassign};
+pub use controller::scram::ScramChange;
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
 };
@@ -86,12 +87,12 @@ pub use record::{
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
     ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SETTINGS_VERSION,
     SHARE_VERSION, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
-    UserScramCredentialRecord,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 pub use record::{ExportRecord, HEARTBEAT_LEVEL, KnownCut};
 pub use record::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
+pub use record::{OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
 pub use record::{TORN_LEVEL, TornCommits, TornRecord};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured, is_private};

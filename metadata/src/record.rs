@@ -33,7 +33,7 @@ pub use import::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use rewind::{TORN_LEVEL, TornCommits, TornRecord};
-pub use scram::UserScramCredentialRecord;
+pub use scram::{OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
 
 /// The feature that says which record types the controller may write. A node that is too old for
 /// the finalized level cannot read the metadata.

@@ -261,7 +261,7 @@ pub(crate) struct Bootstrap {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct AlterScram {
-    pub(crate) changes: Vec<UserScramCredentialRecord>,
+    pub(crate) changes: Vec<scram::ScramChange>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

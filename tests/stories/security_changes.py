@@ -85,7 +85,7 @@ def one_broker(check, folder):
         with check("a new PLAIN password replaces the old one, also for open connections"), wire.Connection(users, timeout=60) as earlier:
             require(log_in(earlier, "first"), "the first password fails")
             equal(change(admin, {JAAS: 'Plain required user_alice="MARK-second";'}), None, "error")
-            equal([accepts(users, "first"), accepts(users, "MARK-second"), log_in(earlier, "first")], [False, True, False], "logins")
+            equal([accepts(users, "first"), accepts(users, "MARK-second"), earlier.closed()], [False, True, True], "logins")
         with check("mechanisms can be enabled"), wire.Connection(users, timeout=60) as earlier:
             equal(change(admin, {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512"}), None, "error")
             equal(messages.call(earlier, "SaslHandshake", 1, {"Mechanism": "SCRAM-SHA-512"})["ErrorCode"], 0, "error code")

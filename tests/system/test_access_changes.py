@@ -1,6 +1,8 @@
 """No ordinary change locks the cluster out, or grants access that its ACLs and logins deny."""
 
 import contextlib
+import hashlib
+import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -72,17 +74,44 @@ def test_the_brokers_keep_their_permission(with_logins, tmp_path, protocol, name
     assert site.write("orders", numbered("order"))
 
 
-def test_the_brokers_keep_their_user(with_logins):
+def set_with_kafkas_api(site, user, password=access.PASSWORD):
+    """Unlike `users set`, it takes a name that PLAIN defines, and always has a new salt. Returns the error, or None."""
+    salt = os.urandom(16)
+    salted = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, 4096)
+    upsertion = {"Name": user, "Mechanism": 2, "Iterations": 4096, "Salt": salt, "SaltedPassword": salted}
+    [result] = site.call("AlterUserScramCredentials", 0, {"Upsertions": [upsertion]}, site.nodes[1].bootstrap)["Results"]
+    return result["ErrorMessage"]
+
+
+def test_the_brokers_keep_their_user(with_logins, tmp_path):
     site = with_logins(3, BETWEEN_BROKERS)
-    commands = Commands(site.nodes[1].bootstrap)
-    for user in ("broker", "other"):
-        commands.run(f"users set {user}", stdin=access.PASSWORD.encode())
-    for number in site.nodes:
-        commands.run(f"configs set --broker {number} sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
-    assert "logs in to the other brokers" in commands.error("users delete broker")
-    assert "logs in to the other brokers" in commands.error("users set broker", stdin=b"another")
-    commands.run("users set broker", stdin=access.PASSWORD.encode())
+    commands, file = Commands(site.nodes[1].bootstrap), tmp_path / "jaas"
+
+    def log_in_with(password):
+        file.write_text(f'Scram required username="node" password="{password}";')
+        entry = f"--from-file listener.name.users.scram-sha-512.sasl.jaas.config={file}"
+        for number in site.nodes:
+            commands.run(f"configs set --broker {number} sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512 {entry}")
+
+    assert "defines broker for PLAIN" in commands.error("users set broker", stdin=b"another")
+    commands.run("users set node --mechanism SCRAM-SHA-256", stdin=b"old")
+    for user in ("node", "other"):
+        commands.run(f"users set {user}", stdin=b"old")
+    log_in_with("old")
+    assert "logs in to the other brokers" in commands.error("users delete node")
+    assert "--overlap" in commands.error("users set node", stdin=b"new")
+    assert "logs in to the other brokers" in set_with_kafkas_api(site, "node", "new")
+    assert set_with_kafkas_api(site, "node", "old") is None
+    commands.run("users set node", stdin=b"old")
     commands.run("users delete other")
+    assert len(commands.result("users list")) == 2
+
+    commands.run("users set node --overlap 1d", stdin=b"new")
+    assert "still has the previous password" in commands.error("users set node --overlap 0s", stdin=b"new")
+    log_in_with("new")
+    commands.run("users set node --overlap 0s", stdin=b"new")
+    site.create("orders")
+    assert site.write("orders", numbered("order"))
 
 
 def test_brokers_with_their_own_principals_keep_their_access(with_logins):
@@ -90,10 +119,11 @@ def test_brokers_with_their_own_principals_keep_their_access(with_logins):
     first, grants = site.nodes[1].bootstrap, [access.creation(it, "ClusterAction Cluster") for it in ("one", "two", "three")]
     assert "User:three, which would lose" in str(site.call("CreateAcls", 3, {"Creations": grants[:2]}, first))
     access.create(site.bootstrap, grants)
-    Commands(first).run("users set two", stdin=access.PASSWORD.encode())
+    assert set_with_kafkas_api(site, "two") is None
     Commands(first).run("configs set --broker 2 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
     deletion = {"Deletions": [{"Name": "two", "Mechanism": 2}]}
     assert "broker 2 logs in" in str(site.call("AlterUserScramCredentials", 0, deletion, first))
+    assert "broker 2 logs in" in set_with_kafkas_api(site, "two", "another")
 
 
 def test_a_quorum_of_one_node_needs_no_permission(operate):

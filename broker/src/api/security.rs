@@ -18,3 +18,4 @@ pub(crate) mod gates;
 pub(crate) mod lockout;
 pub(crate) mod sasl;
 pub(crate) mod table_names;
+mod user_changes;

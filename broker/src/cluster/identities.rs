@@ -1,5 +1,6 @@
 //! Finds out with which principals and addresses the brokers connect to the other nodes.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use strandline_config::BrokerConfig;
-use strandline_security::{NodeLogin, controller_principal, node_principal};
+use strandline_security::{NodeLogin, controller_principal, node_principal, plain_users};
 use strandline_types::{BrokerId, Principal};
 
 use crate::broker::Broker;
@@ -33,6 +34,25 @@ pub(crate) struct Identity {
     pub(crate) address: Option<IpAddr>,
     /// Its user on the controller listener of other nodes, if that needs a permission.
     pub(crate) controller_user: Option<String>,
+    /// Which password of `user` it has, if that is a SCRAM user.
+    #[serde(default)]
+    pub(crate) password: OwnPassword,
+    /// The users that its settings define for PLAIN, each with a listener.
+    #[serde(default)]
+    pub(crate) plain_users: BTreeMap<String, String>,
+}
+
+/// How a broker's password relates to the credential of its SCRAM user.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OwnPassword {
+    /// It is the newest password. This is also assumed of a broker that does not say.
+    #[default]
+    Current,
+    /// It is valid until the end of an overlap.
+    Previous,
+    /// It does not log in.
+    Wrong,
 }
 
 /// Returns this broker's identity, with the address that broker `seen_by` reports.
@@ -91,6 +111,19 @@ pub(crate) fn login(config: &BrokerConfig, listener: &str) -> Option<NodeLogin> 
         .ok()
 }
 
+/// Takes milliseconds of CPU time.
+pub(crate) fn own_password(broker: &Broker, own: &NodeLogin) -> Option<OwnPassword> {
+    let mechanism = own.scram_mechanism()?;
+    let image = broker.metadata.image();
+    let record = image.scram().record(own.user(), mechanism).into_iter();
+    let mut valid = record.flat_map(|record| record.valid_at(broker.clock.now_ms()));
+    Some(match valid.position(|credential| own.fits(credential)) {
+        Some(0) => OwnPassword::Current,
+        Some(_) => OwnPassword::Previous,
+        None => OwnPassword::Wrong,
+    })
+}
+
 /// Blocks while certificates are reloaded.
 fn from_settings(broker: &Broker) -> Identity {
     let config = broker.config.get();
@@ -101,16 +134,20 @@ fn from_settings(broker: &Broker) -> Identity {
         .voters
         .iter()
         .any(|voter| voter.node_id != broker.node_id);
+    let own = to_brokers.and_then(|listener| login(&config, listener));
     Identity {
         user: to_brokers
             .and_then(|listener| node_principal(&config, tls, listener))
             .map(name),
-        mechanism: to_brokers
-            .and_then(|listener| Some(login(&config, listener)?.mechanism().to_owned())),
+        mechanism: own.as_ref().map(|own| own.mechanism().to_owned()),
         address: None,
         controller_user: has_other_voters
             .then(|| controller_principal(&config, tls))
             .flatten()
             .map(name),
+        password: own
+            .and_then(|own| own_password(broker, &own))
+            .unwrap_or_default(),
+        plain_users: plain_users(&config),
     }
 }

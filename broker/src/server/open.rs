@@ -47,6 +47,7 @@ use crate::server::housekeeping;
 use crate::server::logs::open_logs;
 use crate::server::metadata::{TaskContext, open_metadata};
 use crate::server::registration::{Run, begin_run};
+use crate::server::sasl::StoredUsers;
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::{open_parcels, open_tier};
 use crate::share::queues::Queues;
@@ -319,7 +320,10 @@ fn network(
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
-        scram: Arc::new(client_metadata.clone()),
+        scram: Arc::new(StoredUsers {
+            metadata: client_metadata.clone(),
+            clock: host.clock.clone(),
+        }),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use strandline_config::BrokerConfig;
+use strandline_env::Clock;
 use strandline_security::{
     NamedLogin, NodeLogin, NodeUsers, SaslContext, SaslError, SaslMetrics, ScramUsers,
 };
@@ -43,8 +44,18 @@ pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError 
     |source| ServerError::Sasl { listener, source }
 }
 
-impl ScramUsers for ClientMetadata {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.image().scram().get(user, mechanism).cloned()
+/// The SCRAM users that clients can log in as. Each broker ends an overlap by its own clock.
+#[derive(Debug)]
+pub(super) struct StoredUsers {
+    pub(super) metadata: ClientMetadata,
+    pub(super) clock: Clock,
+}
+
+impl ScramUsers for StoredUsers {
+    fn credentials(&self, user: &str, mechanism: ScramMechanism) -> Vec<ScramCredential> {
+        let image = self.metadata.image();
+        let record = image.scram().record(user, mechanism).into_iter();
+        let valid = record.flat_map(|record| record.valid_at(self.clock.now_ms()));
+        valid.cloned().collect()
     }
 }

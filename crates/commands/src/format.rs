@@ -43,6 +43,7 @@ pub(crate) fn parse_credential(argument: &str) -> Option<UserScramCredentialReco
         user: user?.to_owned(),
         mechanism,
         credential,
+        overlap: None,
     })
 }
 

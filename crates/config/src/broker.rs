@@ -35,6 +35,7 @@ use crate::reader::{Given, Reader};
 use crate::rules::{check_broker, check_inter_broker_listener};
 use crate::sasl::SaslSettings;
 use crate::semantics::{ReadOptions, Semantics};
+use crate::sources::referenced_logins::{ChangedLogin, ReferencedLogins};
 use crate::sources::{PLACES, Sources};
 use crate::ssl::SslSettings;
 use crate::storage_class;
@@ -88,6 +89,7 @@ pub struct BrokerConfig {
     /// How the settings were read.
     pub semantics: Semantics,
     pub(crate) layers: Arc<Layers>,
+    logins: Arc<ReferencedLogins>,
 }
 
 /// A loaded configuration and its warnings.
@@ -174,6 +176,7 @@ impl BrokerConfig {
             consumer_groups,
             share_groups,
             layers: Arc::new(layers),
+            logins: Arc::new(merged.logins),
         };
         if config.has_https() && config.tls_listeners().any(|name| name == HTTP_LISTENER) {
             let reason = "another listener with TLS has the name HTTP: rename it";
@@ -262,6 +265,25 @@ impl BrokerConfig {
             }
         }
         (next, errors)
+    }
+
+    /// Returns `true` if a static JAAS entry has a reference, such as `${file:path:key}`.
+    pub fn has_referenced_logins(&self) -> bool {
+        !self.logins.is_empty()
+    }
+
+    /// Reads the files that JAAS entries refer to, and returns the entries that have changed or cannot be
+    /// read. It omits those of the controller listener, which need a restart. Blocks on the disk.
+    pub fn reread_logins(&self) -> Vec<Result<ChangedLogin, ConfigError>> {
+        let controller = self.controller_sasl_listener.as_deref();
+        self.logins.reread(&self.layers, controller)
+    }
+
+    /// Returns a copy with the new value of a JAAS entry.
+    pub fn with_login(&self, changed: &ChangedLogin) -> Self {
+        let mut next = self.clone();
+        changed.apply(Arc::make_mut(&mut next.layers));
+        next
     }
 
     /// Returns how long after a cut of the recovery catalogue the next one counts as late, in ms.

@@ -86,7 +86,7 @@ pub use providers::ReadFile;
 pub use reference::reference_markdown;
 pub use sasl::SaslSettings;
 pub use semantics::{ReadOptions, Semantics};
-pub use sources::Sources;
+pub use sources::{Sources, referenced_logins::ChangedLogin};
 pub use ssl::SslSettings;
 pub use strandline::{SCRUB_ONCE, StrandlineSettings};
 pub use table_options::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};

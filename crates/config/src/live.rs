@@ -10,6 +10,7 @@ use strandline_types::{millis_or_zero, size_or_zero};
 use crate::broker::BrokerConfig;
 use crate::error::ConfigErrors;
 use crate::layers::DynamicConfigs;
+use crate::sources::referenced_logins::ChangedLogin;
 use crate::value::ProduceCheck;
 
 /// The broker's current settings. Clients can change some at runtime, so readers take a snapshot.
@@ -45,6 +46,14 @@ impl LiveConfig {
         self.current.store(Arc::new(next));
         *stored = dynamic;
         Some(errors)
+    }
+
+    /// Applies the new value of a static JAAS entry.
+    pub fn set_login(&self, changed: &ChangedLogin) {
+        // The lock keeps a concurrent `set_dynamic` from undoing this change.
+        let _stored = self.stored.lock();
+        let next = self.current.load().with_login(changed);
+        self.current.store(Arc::new(next));
     }
 
     /// Returns `socket.request.max.bytes`.

@@ -13,7 +13,7 @@ pub type ReadFile = fn(&str) -> io::Result<String>;
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 
 /// The declared providers and their inputs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Providers {
     /// The value of each `config.providers.<name>.class`, by name.
     pub(crate) classes: BTreeMap<String, String>,

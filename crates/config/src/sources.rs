@@ -1,5 +1,7 @@
 //! Merges the file, the environment and the flags into the static layer of the settings.
 
+pub(crate) mod referenced_logins;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -19,6 +21,7 @@ use crate::reader::{Given, invalid, parse};
 use crate::secrets::HIDDEN;
 use crate::semantics::Semantics;
 use crate::setting_text::without_unit;
+use crate::sources::referenced_logins::{JAAS_CONFIG, ReferencedLogins};
 use crate::variables::{
     ENVIRONMENT_PREFIX, environment_name, is_platform_variable, nearest_variable,
 };
@@ -61,6 +64,7 @@ pub(crate) struct Merged {
     pub(crate) layers: Layers,
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
+    pub(crate) logins: ReferencedLogins,
     semantics: Semantics,
     /// The last value of each setting that Strandline lacks.
     ignored: BTreeMap<String, Given>,
@@ -108,6 +112,7 @@ impl Sources {
             }
         }
         merged.refuse();
+        merged.logins.providers = merged.providers.clone();
         merged
     }
 }
@@ -294,7 +299,15 @@ impl Merged {
         let Some(setting) = setting_of(name) else {
             return self.add(name, Given { text, origin });
         };
-        match self.providers.resolve(&text) {
+        let resolved = self.providers.resolve(&text);
+        if setting.name == JAAS_CONFIG {
+            let unresolved = (resolved.as_ref() != Ok(&text)).then(|| Given {
+                text: text.clone(),
+                origin: origin.clone(),
+            });
+            self.logins.note(name, unresolved);
+        }
+        match resolved {
             Ok(value) => match without_unit(setting, &value) {
                 Ok(text) => self.add(name, Given { text, origin }),
                 // The value came from a provider, so it may be a secret.

@@ -55,7 +55,7 @@ settings! {
     audit_log_max_bytes: Option<u64> = optional("strandline.audit.log.max.bytes", Long).at_least(10_000).keeps_data();
     "Time that a client has to complete the TLS handshake, in ms."
     ssl_handshake_timeout_ms: u64 = long("strandline.ssl.handshake.timeout.ms", "10000").at_least(1).keeps_data();
-    "How often the node checks its key store and trust store files for changes, in ms."
+    "How often the node checks its key store, its trust store, and the files that `sasl.jaas.config` refers to for changes, in ms."
     ssl_reload_interval_ms: u64 = long("strandline.ssl.reload.interval.ms", "10000").at_least(1).keeps_data();
     "URL of the bucket: `file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`."
     store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`; a bucket name has 3 to 63 letters, digits, `.`, `_` or `-`", is_store_url).keeps_data();

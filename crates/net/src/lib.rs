@@ -25,6 +25,7 @@ mod metrics;
 mod muting;
 mod network;
 mod open_listeners;
+mod open_logins;
 mod placement;
 mod readiness;
 mod request_memory;

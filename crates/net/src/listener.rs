@@ -11,6 +11,7 @@ use crate::admission::{self, Admitted};
 use crate::handshake::Handshakes;
 use crate::login::Logins;
 use crate::network::Network;
+use crate::open_logins::ConnectionTask;
 use crate::service::{ClientConnection, Service};
 use crate::transport::Transport;
 use crate::{connection, socket_options};
@@ -88,16 +89,19 @@ fn start<S: Service>(
     let network = Arc::clone(network);
     let service = Arc::clone(service);
     let shutdown = shutdown.clone();
-    strandline_env::spawn("serve a connection", async move {
+    let task = ConnectionTask::default();
+    let own_task = Arc::clone(&task);
+    let spawned = strandline_env::spawn("serve a connection", async move {
         match admitted.close_after {
             Some(delay) => network.clock.sleep(delay).await,
             None => tokio::select! {
-                () = serve(socket, client, phases, &network, &service) => {}
+                () = serve(socket, client, phases, own_task, &network, &service) => {}
                 () = shutdown.cancelled() => {}
             },
         }
         drop(admitted.permit);
     });
+    task.get_or_init(|| spawned);
 }
 
 /// Runs the phases of a connection: the TLS handshake and the login, if any, and then the requests.
@@ -106,6 +110,7 @@ async fn serve<S: Service>(
     socket: TcpStream,
     mut client: ClientConnection,
     phases: Arc<Phases>,
+    task: ConnectionTask,
     network: &Arc<Network>,
     service: &Arc<S>,
 ) {
@@ -123,7 +128,7 @@ async fn serve<S: Service>(
     };
     let mut logged_in = None;
     if let Some(sasl) = &phases.sasl {
-        logged_in = Box::pin(sasl.accept(&transport, &mut client, network, service)).await;
+        logged_in = Box::pin(sasl.accept(&transport, &mut client, task, network, service)).await;
         if logged_in.is_none() {
             return;
         }

@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use parking_lot::Mutex;
+use strandline_env::Clock;
 use strandline_security::{LoginError, SaslContext};
 use strandline_wire::{Api, FrameLimit, frame_length, parse_header};
 use tokio::sync::Semaphore;
 
 use crate::client_timeouts::{ClientTimeouts, InFlight};
 use crate::network::Network;
+use crate::open_logins::{ConnectionTask, OpenLogins};
 use crate::response::{Outcome, Part};
 use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service};
@@ -34,6 +36,7 @@ const MAX_FRAMES: usize = 8;
 pub(crate) struct Logins {
     context: Mutex<Arc<SaslContext>>,
     budget: Semaphore,
+    open: Arc<OpenLogins>,
 }
 
 /// A completed login, and the bytes that arrived after it.
@@ -44,6 +47,7 @@ impl Logins {
         Self {
             context: Mutex::new(Arc::new(context)),
             budget: Semaphore::new(BUDGET_BYTES),
+            open: Arc::default(),
         }
     }
 
@@ -57,11 +61,17 @@ impl Logins {
         old.replace_with(next);
     }
 
+    /// Closes the connections whose password has ended. Runs until it is dropped.
+    pub(crate) async fn close_ended(&self, clock: &Clock) {
+        self.open.close_ended(|| self.context(), clock).await;
+    }
+
     /// Runs a login and sets the client's principal. Returns `None` if the connection must close.
     pub(crate) async fn accept<S: Service>(
         &self,
         transport: &Transport,
         client: &mut ClientConnection,
+        task: ConnectionTask,
         network: &Network,
         service: &Arc<S>,
     ) -> Option<LoggedIn> {
@@ -72,6 +82,7 @@ impl Logins {
             network.audit.clone(),
         ));
         login.refuse = S::refuse_during_login;
+        login.entry = Some(self.open.enter(task));
         let limit = Duration::from_millis(self.context().settings().login_timeout_ms);
         let exchange = self.exchange(&mut login, transport, client, network, service);
         let Ok(rest) = network.clock.timeout(limit, exchange).await else {

@@ -271,6 +271,17 @@ impl OpenListeners {
         Ok(Some(handshakes))
     }
 
+    fn close_ended_logins(&self, phases: &Arc<Phases>, stop: &Shutdown) {
+        let phases = Arc::clone(phases);
+        let clock = self.network.clock.clone();
+        self.tasks
+            .spawn_until("close ended logins", stop, async move {
+                if let Some(logins) = &phases.sasl {
+                    logins.close_ended(&clock).await;
+                }
+            });
+    }
+
     async fn open<S: Service>(
         &self,
         service: &Arc<S>,
@@ -290,6 +301,7 @@ impl OpenListeners {
         let service = Arc::clone(service);
         let stopped = stop.clone();
         let phases = Arc::new(phases);
+        self.close_ended_logins(&phases, &stop);
         let of_connections = Arc::clone(&phases);
         let shutdown = self.shutdown.clone();
         let (accepts, accepting) = oneshot::channel();

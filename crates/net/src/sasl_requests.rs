@@ -15,6 +15,7 @@ use strandline_wire::{
 };
 
 use crate::client_timeouts::InFlight;
+use crate::open_logins::OpenLogin;
 
 /// A larger request that interrupts a login gets no response, because its sender is unknown and
 /// decoding needs memory.
@@ -39,6 +40,8 @@ pub(crate) struct Login {
     pub(crate) is_raw: bool,
     /// Builds the response to a request that interrupts an exchange.
     pub(crate) refuse: fn(&RequestHeader, Bytes) -> Option<Bytes>,
+    /// `None` on the controller listener, whose passwords change only with a restart.
+    pub(crate) entry: Option<OpenLogin>,
     has_failed: bool,
     /// The end of the time for a re-authentication, and whether earlier responses delayed it.
     renewal: Option<(Instant, bool)>,
@@ -58,6 +61,7 @@ impl Login {
             session: SaslSession::new(context),
             is_raw: false,
             refuse: |_, _| None,
+            entry: None,
             has_failed: false,
             renewal: None,
             peer,
@@ -213,6 +217,9 @@ impl Login {
     fn reply(&mut self, step: &Result<Step, LoginError>, frame: Bytes) -> Reply {
         if matches!(step, Ok(Step::Complete(..))) {
             self.audit.record_login(&self.session, self.peer, None);
+            if let Some(entry) = &mut self.entry {
+                entry.set_password(self.session.password());
+            }
         }
         match step {
             Ok(Step::Challenge(_) | Step::Complete(..)) => Reply {

@@ -18,6 +18,7 @@ pub mod skips;
 mod store;
 pub mod table_messages;
 pub mod text;
+pub mod user_messages;
 
 pub use dynamic::dynamic_configs;
 pub use foreign_directories::{ForeignDirectory, check_directories};

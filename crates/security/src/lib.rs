@@ -25,7 +25,7 @@ pub use quota::fair_shares::{FairShares, Reader};
 pub use quota::fetch_turn::FetchTurn;
 pub use quota::ledger::Ledger;
 pub use sasl::client::{ClientExchange, NodeLogin};
-pub use sasl::context::SaslContext;
+pub use sasl::context::{SaslContext, plain_users};
 pub use sasl::credential::{AWS_MSK_IAM, Addresses, Credential, NamedLogin};
 pub use sasl::error::{LoginError, SaslError};
 pub use sasl::grant::Grant;
@@ -35,6 +35,7 @@ pub use sasl::scram::{credential_of_password, credential_of_salted, salt_passwor
 pub use sasl::scram_users::{NodeUsers, ScramUsers};
 pub use sasl::session::{Moment, SaslSession, Step};
 pub use sasl::token_source::{BasicLogin, FormValue, TokenRequest, TokenSource};
+pub use sasl::used_password::UsedPassword;
 pub use sealing::{seal, unseal};
 pub use strandline_types::{Allowance, Rate};
 pub use tls::authority::{Authority, IssueError};

@@ -18,3 +18,4 @@ pub(crate) mod session;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_source;
+pub(crate) mod used_password;

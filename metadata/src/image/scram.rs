@@ -7,7 +7,7 @@ use strandline_types::{ScramCredential, ScramMechanism};
 use crate::image::sorted_map::SortedMap;
 use crate::record::{Record, UserScramCredentialRecord};
 
-type Users = SortedMap<String, Arc<ScramCredential>>;
+type Users = SortedMap<String, Arc<UserScramCredentialRecord>>;
 
 /// The SCRAM credentials of all users.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +19,16 @@ pub struct ScramImage {
 impl ScramImage {
     /// Returns a user's credential for one mechanism.
     pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
-        self.of(mechanism).get(user).map(|credential| &**credential)
+        self.record(user, mechanism)?.credential.as_ref()
+    }
+
+    /// Like [`Self::get`], together with the overlap.
+    pub fn record(
+        &self,
+        user: &str,
+        mechanism: ScramMechanism,
+    ) -> Option<&UserScramCredentialRecord> {
+        self.of(mechanism).get(user).map(|record| &**record)
     }
 
     /// Returns the users of one mechanism with their credentials, sorted by name.
@@ -28,7 +37,7 @@ impl ScramImage {
         mechanism: ScramMechanism,
     ) -> impl Iterator<Item = (&str, &ScramCredential)> {
         let all = self.of(mechanism).iter();
-        all.map(|(user, credential)| (user.as_str(), &**credential))
+        all.filter_map(|(user, record)| Some((user.as_str(), record.credential.as_ref()?)))
     }
 
     /// Returns `true` if no user has a credential.
@@ -42,19 +51,15 @@ impl ScramImage {
             ScramMechanism::Sha512 => &mut self.sha_512,
         };
         match &record.credential {
-            Some(credential) => users.insert(record.user.clone(), Arc::new(credential.clone())),
+            Some(_) => users.insert(record.user.clone(), Arc::new(record.clone())),
             None => users.remove(&record.user),
         };
     }
 
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
         for mechanism in ScramMechanism::ALL {
-            for (user, credential) in self.iter(mechanism) {
-                each(Record::UserScramCredential(UserScramCredentialRecord {
-                    user: user.to_owned(),
-                    mechanism,
-                    credential: Some(credential.clone()),
-                }));
+            for (_, record) in self.of(mechanism).iter() {
+                each(Record::UserScramCredential((**record).clone()));
             }
         }
     }

@@ -46,6 +46,7 @@ fn version_of(record: &Record) -> u64 {
         Record::KeptTopic(kept) => kept.has_new_fields().into(),
         Record::RetentionHold(hold) => hold.delays_compaction.into(),
         Record::TopicImport(_, Some(copy)) => copy.version(),
+        Record::UserScramCredential(user) => user.overlap.is_some().into(),
         _ => 0,
     }
 }
@@ -245,7 +246,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(version, from)?)
         }
         TOPIC_PROMOTED => Record::TopicPromoted(TopicId(from.uuid()?), from.varint()?),
-        USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(from)?),
+        USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(version, from)?),
         BROKER_DRAIN => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),
             is_draining: from.bool()?,

@@ -41,7 +41,9 @@ pub(super) const PARTITION: Kind = Kind::new(3, "PartitionRecord").newest(3);
 pub(super) const CONFIG: Kind = Kind::new(4, "ConfigRecord");
 pub(super) const PARTITION_CHANGE: Kind = Kind::new(5, "PartitionChangeRecord").newest(3);
 pub(super) const REMOVE_TOPIC: Kind = Kind::new(9, "RemoveTopicRecord");
-pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind::new(11, "UserScramCredentialRecord").level(1);
+pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind::new(11, "UserScramCredentialRecord")
+    .newest(1)
+    .level(1);
 pub(super) const FEATURE_LEVEL: Kind = Kind::new(12, "FeatureLevelRecord");
 pub(super) const CLIENT_QUOTA: Kind = Kind::new(14, "ClientQuotaRecord").level(1);
 pub(super) const PRODUCER_IDS: Kind = Kind::new(15, "ProducerIdsRecord");

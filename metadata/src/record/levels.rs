@@ -3,7 +3,7 @@
 use strandline_types::TIERED_COMPACTION;
 
 use crate::record::kinds::kind_of;
-use crate::record::{ConfigResourceType, HISTORY_LEVEL, REWIND_LEVEL, Record};
+use crate::record::{ConfigResourceType, HISTORY_LEVEL, OVERLAP_LEVEL, REWIND_LEVEL, Record};
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
@@ -67,6 +67,7 @@ impl Record {
             Self::KeptTopic(kept) if kept.has_new_fields() => REWIND_LEVEL,
             Self::RetentionHold(hold) if hold.delays_compaction => REWIND_LEVEL,
             Self::TopicImport(_, Some(copy)) if copy.has_new_fields() => REWIND_LEVEL,
+            Self::UserScramCredential(user) if user.overlap.is_some() => OVERLAP_LEVEL,
             _ => kind_of(self).level,
         }
     }

@@ -1,8 +1,9 @@
-//! DescribeUserScramCredentials (50). The response has only mechanisms and iterations.
+//! DescribeUserScramCredentials (50). The response has no keys.
 
 use std::collections::BTreeMap;
 
-use strandline_metadata::RequestError;
+use strandline_metadata::{METADATA_VERSION, OVERLAP_LEVEL, RequestError};
+use strandline_node::user_messages::{self, AskDetails, CredentialDetails};
 use strandline_types::ScramMechanism;
 use strandline_wire::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
@@ -19,6 +20,11 @@ pub(crate) async fn handle(
     request: DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
     let image = context.broker.image();
+    let now_ms = context.broker.clock.now_ms();
+    let has_details = matches!(
+        user_messages::decode(&request.unknown_tagged_fields),
+        Ok(Some(AskDetails {}))
+    );
     // Each user, and whether the request repeats it.
     let mut users = BTreeMap::new();
     for user in request.users.iter().flatten() {
@@ -35,12 +41,19 @@ pub(crate) async fn handle(
     }
     let describe = |(user, is_repeated): (&str, bool)| {
         let infos = ScramMechanism::ALL.into_iter().filter_map(|mechanism| {
-            let iterations = image.scram().get(user, mechanism)?.iterations;
-            Some(
-                CredentialInfo::default()
-                    .with_mechanism(mechanism.id())
-                    .with_iterations(iterations),
-            )
+            let record = image.scram().record(user, mechanism)?;
+            let credential = record.credential.as_ref()?;
+            let mut info = CredentialInfo::default()
+                .with_mechanism(mechanism.id())
+                .with_iterations(credential.iterations);
+            if has_details {
+                info.unknown_tagged_fields = user_messages::encode(&CredentialDetails {
+                    salt: credential.salt.clone(),
+                    overlap_end_ms: record.overlap_at(now_ms).map(|overlap| overlap.end_ms),
+                    may_overlap: image.features().level(METADATA_VERSION) >= OVERLAP_LEVEL,
+                });
+            }
+            Some(info)
         });
         let infos: Vec<_> = infos.collect();
         let result = DescribeUserScramCredentialsResult::default().with_user(text(user));

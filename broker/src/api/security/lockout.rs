@@ -1,4 +1,4 @@
-//! Refuses changes of ACLs, users and settings after which the nodes would reject a broker.
+//! Refuses changes of ACLs and settings after which the nodes would reject a broker.
 //!
 //! **Consistency**: the checks cover this broker and the others that respond. They do not see
 //! concurrent changes.
@@ -9,9 +9,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use strandline_config::{BrokerConfig, DynamicConfigs, LiveConfig};
-use strandline_metadata::{
-    AclFilter, Authorizer, Image, PatternFilter, Record, Requester, UserScramCredentialRecord,
-};
+use strandline_metadata::{AclFilter, Authorizer, Image, PatternFilter, Record, Requester};
 use strandline_security::NodeLogin;
 use strandline_types::AclOperation::ClusterAction;
 use strandline_types::{Acl, Permission, Principal, Resource, ResourceType};
@@ -19,7 +17,7 @@ use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 use crate::broker::Broker;
-use crate::cluster::identities::{self, inter_broker_listener, login};
+use crate::cluster::identities::{self, OwnPassword, inter_broker_listener, login};
 use crate::cluster::links::rejection;
 use crate::cluster::peers::Peers;
 use crate::error_codes::Failure;
@@ -104,69 +102,6 @@ pub(super) async fn check_acls(
     Ok(())
 }
 
-/// Fails each change that deletes a broker's credential, or gives this broker's another password.
-pub(super) async fn check_users(
-    broker: &Broker,
-    changes: Vec<&mut Result<UserScramCredentialRecord, Failure>>,
-) {
-    let config = broker.config.get();
-    let Some(own) = inter_broker_listener(broker, &config)
-        .and_then(|listener| login(&config, listener))
-        .map(Arc::new)
-    else {
-        return;
-    };
-    let deletes = changes.iter().any(|change| {
-        change
-            .as_ref()
-            .is_ok_and(|record| record.credential.is_none())
-    });
-    let others = if deletes {
-        identities::of_others(broker).await
-    } else {
-        Vec::new()
-    };
-    for change in changes {
-        let Ok(record) = &*change else { continue };
-        let user = record.user.as_str();
-        let mechanism = record.mechanism.name();
-        let is_own = (own.user(), own.mechanism()) == (user, mechanism);
-        let affected = match record.credential.clone() {
-            None if is_own => Some(broker.node_id),
-            None => others
-                .iter()
-                .find(|(_, identity)| {
-                    identity.user.as_deref().zip(identity.mechanism.as_deref())
-                        == Some((user, mechanism))
-                })
-                .map(|other| other.0),
-            Some(new) if is_own => {
-                let old = broker
-                    .metadata
-                    .image()
-                    .scram()
-                    .get(user, record.mechanism)
-                    .cloned();
-                let own = Arc::clone(&own);
-                let breaks =
-                    move || old.is_some_and(|credential| own.fits(&credential)) && !own.fits(&new);
-                broker
-                    .cpu
-                    .run(breaks)
-                    .await
-                    .unwrap_or(true)
-                    .then_some(broker.node_id)
-            }
-            Some(_) => None,
-        };
-        if let Some(id) = affected {
-            *change = Err(refusal(format!(
-                "broker {id} logs in to the other brokers as {user}: first give all brokers another user in sasl.jaas.config"
-            )));
-        }
-    }
-}
-
 /// Fails if, with these dynamic settings, this broker and another one could no longer connect.
 pub(crate) async fn check_settings(
     broker: &Broker,
@@ -190,6 +125,50 @@ pub(crate) async fn check_settings(
     if !before.is_same(&after) {
         Box::pin(try_login(broker, &next)).await?;
     }
+    check_others(broker, &old, &new, listener).await
+}
+
+/// Fails if the brokers could not connect once this one has loaded a changed file of passwords. A
+/// file reaches the brokers one by one, so only a SCRAM credential can prove that a new login works.
+pub(crate) async fn check_reloaded(
+    broker: &Arc<Broker>,
+    new: &BrokerConfig,
+) -> Result<(), Failure> {
+    let old = broker.config.get();
+    let Some(listener) = inter_broker_listener(broker, &old) else {
+        return Ok(());
+    };
+    let Some((before, after)) = login(&old, listener).zip(login(new, listener)) else {
+        return Ok(());
+    };
+    let mut works = before.user() == after.user()
+        && NodeLogin::stays_valid(&old, new, listener, before.mechanism(), before.user());
+    if works && !before.is_same(&after) {
+        let of = Arc::clone(broker);
+        let password = broker
+            .cpu
+            .run(move || identities::own_password(&of, &after));
+        works = matches!(
+            password.await,
+            Ok(Some(OwnPassword::Current | OwnPassword::Previous))
+        );
+    }
+    if !works {
+        return Err(refusal(format!(
+            "this broker logs in to the other brokers as {}, and they may reject the changed login: undo the change, or restart to apply it",
+            before.user()
+        )));
+    }
+    check_others(broker, &old, new, listener).await
+}
+
+/// Fails if this broker's listener would reject another broker with the `new` settings.
+async fn check_others(
+    broker: &Broker,
+    old: &BrokerConfig,
+    new: &BrokerConfig,
+    listener: &str,
+) -> Result<(), Failure> {
     if [None, Some("PLAIN")]
         .into_iter()
         .all(|mechanism| old.sasl(listener, mechanism) == new.sasl(listener, mechanism))
@@ -200,7 +179,7 @@ pub(crate) async fn check_settings(
         if let Some(user) = other.user
             && let Some(mechanism) = other.mechanism
             && other.address.is_some()
-            && !NodeLogin::stays_valid(&old, &new, listener, &mechanism, &user)
+            && !NodeLogin::stays_valid(old, new, listener, &mechanism, &user)
         {
             return Err(refusal(format!(
                 "this broker would reject broker {id}, which logs in as {user} with {mechanism}: first give that broker another login"

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::{
-    AclFilter, ConfigResourceType, Image, METADATA_VERSION, PatternFilter, REWIND_LEVEL, Record,
-    ReplayError,
+    AclFilter, ConfigResourceType, Image, METADATA_VERSION, OVERLAP_LEVEL, PatternFilter,
+    REWIND_LEVEL, Record, ReplayError,
 };
 use strandline_types::{Acl, PatternType, Permission, ResourceType};
 
@@ -43,7 +43,13 @@ pub(super) fn with_newest(
     };
     let mut records = kept.records();
     records.retain(|record| !is_access(record));
-    records.extend(newest.records().into_iter().filter(is_access));
+    let may_overlap = kept.features().level(METADATA_VERSION) >= OVERLAP_LEVEL;
+    for mut record in newest.records().into_iter().filter(is_access) {
+        if let Record::UserScramCredential(user) = &mut record {
+            user.overlap.take_if(|_| !may_overlap);
+        }
+        records.push(record);
+    }
     for topic in kept.topics().iter() {
         if newest.topics().by_name(topic.name()).is_none() {
             let acls = protection(kept, newest, topic.name(), is_open);

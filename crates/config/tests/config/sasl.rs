@@ -1,6 +1,8 @@
 //! Tests of the SASL settings and their overrides.
 
-use strandline_config::{ClientAuth, Sources, describe_broker};
+use std::cell::Cell;
+
+use strandline_config::{ClientAuth, DynamicConfigs, LiveConfig, Sources, describe_broker};
 
 use crate::{load, load_from};
 
@@ -76,4 +78,40 @@ fn the_controller_listener_ignores_the_general_jaas_entry() {
     assert!(has_entry(file, "A") && !has_entry(file, "CONTROLLER"));
     let own = format!("{file}listener.name.controller.plain.sasl.jaas.config=own");
     assert!(has_entry(&own, "CONTROLLER"));
+}
+
+#[test]
+fn jaas_entries_follow_the_files_that_they_refer_to() {
+    thread_local!(static SECRETS: Cell<&'static str> = const { Cell::new("a=old") });
+    let entry = "sasl.jaas.config=M required user_a=${file:secrets:a};";
+    let file = format!("{entry}\nlistener.name.b.plain.{entry}\nlistener.name.c.{entry}");
+    let sources = Sources {
+        file: Some(("f".into(), file)),
+        environment: Vec::new(),
+        flags: vec!["listener.name.c.sasl.jaas.config=M required user_a=fixed;".to_owned()],
+        read_file: Some(|_| Ok(SECRETS.get().to_owned())),
+    };
+    let live = LiveConfig::new(load_from(&sources).unwrap().config);
+    assert!(live.get().reread_logins().is_empty());
+    SECRETS.set("");
+    let unreadable = live.get().reread_logins();
+    assert!(unreadable.len() == 2 && unreadable.iter().all(Result::is_err));
+    SECRETS.set("a=hunter2");
+    for changed in live.get().reread_logins() {
+        assert!(!format!("{changed:?}").contains("hunter2"));
+        live.set_login(&changed.unwrap());
+    }
+    live.set_dynamic(DynamicConfigs {
+        has_three_brokers: true,
+        ..DynamicConfigs::default()
+    });
+    for (listener, password) in [("A", "hunter2"), ("B", "hunter2"), ("C", "fixed")] {
+        let entry = live
+            .get()
+            .sasl(listener, Some("PLAIN"))
+            .jaas_config
+            .unwrap();
+        assert_eq!(entry.expose(), format!("M required user_a={password};"));
+    }
+    assert!(live.get().reread_logins().is_empty());
 }

@@ -77,11 +77,22 @@ impl NodeLogin {
             == (other.mechanism, &other.user, &other.password)
     }
 
+    /// Returns the mechanism, if it is one of SCRAM.
+    pub fn scram_mechanism(&self) -> Option<ScramMechanism> {
+        match self.mechanism {
+            Mechanism::Scram(mechanism) => Some(mechanism),
+            Mechanism::Plain | Mechanism::OAuthBearer => None,
+        }
+    }
+
     /// Returns `true` if the SCRAM credential has this login's password. Takes milliseconds of CPU time.
     pub fn fits(&self, credential: &ScramCredential) -> bool {
-        let Mechanism::Scram(mechanism) = self.mechanism else {
-            return false;
-        };
+        self.scram_mechanism()
+            .is_some_and(|mechanism| self.fits_with(mechanism, credential))
+    }
+
+    /// Like [`Self::fits`], for the credential of any mechanism.
+    pub fn fits_with(&self, mechanism: ScramMechanism, credential: &ScramCredential) -> bool {
         ScramCredential::ITERATIONS.contains(&credential.iterations)
             && credential_of_password(
                 mechanism,

@@ -1,5 +1,6 @@
 //! The SASL mechanisms and limits of one listener.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
@@ -168,4 +169,35 @@ impl SaslContext {
         let labels = labels.map(|(name, value)| (name, value.to_owned()));
         counters.get_or_create(&labels.collect()).inc();
     }
+}
+
+/// Returns the users that can log in with PLAIN, each with the name of a listener that defines it.
+pub fn plain_users(config: &BrokerConfig) -> BTreeMap<String, String> {
+    let plain = Mechanism::Plain.name();
+    let controller = config.controller_sasl_listener.as_deref();
+    let of_clients = config
+        .listeners
+        .iter()
+        .map(|listener| listener.name.as_str());
+    let mut users = BTreeMap::new();
+    for listener in of_clients
+        .chain(controller)
+        .filter(|name| config.has_sasl(name))
+    {
+        let settings = config.sasl(listener, None);
+        let is_controller = controller == Some(listener);
+        let is_enabled = match is_controller {
+            true => settings.mechanism_controller_protocol == plain,
+            false => settings.enabled_mechanisms.iter().any(|name| name == plain),
+        };
+        if is_enabled && let Ok(jaas) = Jaas::load(config, listener, Mechanism::Plain) {
+            let own = jaas.own().ok().filter(|_| is_controller);
+            for (user, _) in jaas.users().chain(own) {
+                users
+                    .entry(user.to_owned())
+                    .or_insert_with(|| listener.to_owned());
+            }
+        }
+    }
+    users
 }

@@ -9,6 +9,7 @@ use crate::sasl::context::SaslContext;
 use crate::sasl::error::LoginError;
 use crate::sasl::mechanism::Mechanism;
 use crate::sasl::scram::{hash, salt_password, sign};
+use crate::sasl::used_password::UsedPassword;
 
 /// A successful login. It contains no password.
 #[derive(Debug, Clone)]
@@ -18,7 +19,8 @@ pub struct Grant {
     /// The remaining lifetime of a token at its login, in ms.
     pub lifetime_ms: Option<i64>,
     mechanism: Mechanism,
-    credential: Option<ScramCredential>,
+    /// `None` for a token.
+    password: Option<UsedPassword>,
     context: Arc<SaslContext>,
 }
 
@@ -33,26 +35,22 @@ impl Grant {
         password: &str,
     ) -> Result<Self, LoginError> {
         let grant = context.mechanisms.iter().find_map(|&(mechanism, _)| {
-            let credential = match mechanism {
+            let used = match mechanism {
                 Mechanism::Plain => {
-                    context
-                        .plain
-                        .verify(&format!("\0{user}\0{password}"))
-                        .ok()?;
-                    None
+                    UsedPassword::of_plain(context, &format!("\0{user}\0{password}")).ok()?
                 }
-                Mechanism::Scram(scram) => Some(verified(
-                    context.scram.credential(user, scram),
-                    scram,
-                    password,
-                )?),
+                Mechanism::Scram(scram) => UsedPassword {
+                    user: user.to_owned(),
+                    mechanism,
+                    key: verified(&context.scram.credentials(user, scram), scram, password)?,
+                },
                 Mechanism::OAuthBearer => return None,
             };
             Some(Self {
                 principal: Principal::user(user),
                 lifetime_ms: None,
                 mechanism,
-                credential,
+                password: Some(used),
                 context: Arc::clone(context),
             })
         });
@@ -75,7 +73,7 @@ impl Grant {
             principal: Principal::user(&user),
             lifetime_ms: Some(remaining_ms),
             mechanism: Mechanism::OAuthBearer,
-            credential: None,
+            password: None,
             context: Arc::clone(context),
         })
     }
@@ -85,27 +83,28 @@ impl Grant {
         self.mechanism.name()
     }
 
-    /// Returns `false` if the user's password or the listener's settings have changed.
+    /// Returns `false` if the password has ended. A token ends when the listener's settings change.
     pub fn holds_in(&self, current: &SaslContext) -> bool {
-        let credential = match self.mechanism {
-            Mechanism::Scram(scram) => current.scram.credential(self.principal.name(), scram),
-            Mechanism::Plain | Mechanism::OAuthBearer => None,
-        };
-        self.context.is_same(current) && credential == self.credential
+        match &self.password {
+            Some(password) => password.holds_in(current),
+            None => self.context.is_same(current),
+        }
     }
 }
 
-/// An unknown user causes the same work as one with the default number of iterations.
+/// Returns the stored key of a valid password. An unknown user causes the same work as one with the
+/// default number of iterations.
 fn verified(
-    stored: Option<ScramCredential>,
+    valid: &[ScramCredential],
     mechanism: ScramMechanism,
     password: &str,
-) -> Option<ScramCredential> {
+) -> Option<Vec<u8>> {
     let unknown = (&[0; 16][..], *ScramCredential::ITERATIONS.start());
-    let (salt, iterations) = stored.as_ref().map_or(unknown, |credential| {
+    let (salt, iterations) = valid.first().map_or(unknown, |credential| {
         (&credential.salt, credential.iterations)
     });
     let salted = salt_password(mechanism, password, salt, iterations);
     let key = hash(mechanism, &sign(mechanism, &salted, "Client Key"));
-    stored.filter(|credential| verify_slices_are_equal(&credential.stored_key, &key).is_ok())
+    let matches = |each: &ScramCredential| verify_slices_are_equal(&each.stored_key, &key).is_ok();
+    valid.iter().any(matches).then_some(key)
 }

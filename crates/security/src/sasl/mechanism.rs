@@ -4,7 +4,7 @@ use strandline_types::ScramMechanism;
 
 use crate::sasl::error::LoginError;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Mechanism {
     Plain,
     Scram(ScramMechanism),

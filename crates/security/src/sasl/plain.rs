@@ -20,6 +20,11 @@ impl PlainUsers {
         Self(hashed.collect())
     }
 
+    /// Returns the hash of a user's password.
+    pub(super) fn key(&self, user: &str) -> Option<&[u8]> {
+        self.0.get(user).map(Vec::as_slice)
+    }
+
     /// Returns the user of a valid message. An unknown user causes the same work as a known one.
     pub(super) fn verify(&self, message: &str) -> Result<String, LoginError> {
         let parts: Vec<_> = message.splitn(4, '\0').collect();
@@ -29,7 +34,7 @@ impl PlainUsers {
         if user.is_empty() || password.is_empty() || !(id.is_empty() || id == user) {
             return Err(LoginError::Malformed);
         }
-        let expected = self.0.get(user).map_or(&[0; 32][..], Vec::as_slice);
+        let expected = self.key(user).unwrap_or(&[0; 32]);
         let equal = verify_slices_are_equal(expected, &hash(Sha256, password.as_bytes()));
         equal
             .map(|()| user.to_owned())

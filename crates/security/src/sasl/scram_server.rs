@@ -3,12 +3,13 @@
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strandline_types::{ScramCredential, ScramMechanism};
+use strandline_types::ScramMechanism;
 
 use crate::sasl::error::LoginError::{self, Credentials, Malformed};
-use crate::sasl::mechanism::{split_header, unescape};
+use crate::sasl::mechanism::{Mechanism, split_header, unescape};
 use crate::sasl::scram::{hash, sign, xor};
 use crate::sasl::scram_users::ScramUsers;
+use crate::sasl::used_password::UsedPassword;
 
 /// Maximum size of the first message, which stays in memory until the exchange ends.
 const MAX_FIRST_BYTES: usize = 4096;
@@ -18,7 +19,6 @@ const MAX_FIRST_BYTES: usize = 4096;
 pub(super) struct ScramServer {
     mechanism: ScramMechanism,
     user: String,
-    credential: ScramCredential,
     /// The first two messages, as they enter the signatures.
     messages: String,
     binding: String,
@@ -52,7 +52,10 @@ impl ScramServer {
             return Err(Credentials);
         }
         // As in Kafka, an unknown user fails one message earlier than a wrong password.
-        let credential = users.credential(&user, mechanism).ok_or(Credentials)?;
+        let credential = users
+            .credentials(&user, mechanism)
+            .pop()
+            .ok_or(Credentials)?;
         let own: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
         let nonce = format!("{client_nonce}{own}");
         let first = format!(
@@ -63,7 +66,6 @@ impl ScramServer {
         let server = Self {
             mechanism,
             user,
-            credential,
             messages: format!("{bare},{first}"),
             binding: STANDARD.encode(&message[..message.len() - bare.len()]),
             client_nonce: client_nonce.to_owned(),
@@ -72,12 +74,12 @@ impl ScramServer {
         Ok((server, first))
     }
 
-    /// Verifies the client's final message. Returns the user and the server's final message.
+    /// Verifies the client's final message. Returns its password and the server's final message.
     pub(super) fn finish(
         self,
         message: &str,
         users: &dyn ScramUsers,
-    ) -> Result<(String, String), LoginError> {
+    ) -> Result<(UsedPassword, String), LoginError> {
         let (signed, proof) = message.rsplit_once(",p=").ok_or(Malformed)?;
         let proof = STANDARD.decode(proof).map_err(|_| Malformed)?;
         let mut fields = signed.split(',');
@@ -90,16 +92,20 @@ impl ScramServer {
             return Err(Malformed);
         }
         let mechanism = self.mechanism;
-        let keys = &self.credential;
         let all = format!("{},{signed}", self.messages);
-        let client_key = xor(&proof, &sign(mechanism, &keys.stored_key, &all));
-        verify_slices_are_equal(&hash(mechanism, &client_key), &keys.stored_key)
-            .map_err(|_| Credentials)?;
-        // A client can delay the proof of a re-authentication until after its user is deleted.
-        if users.credential(&self.user, mechanism).as_ref() != Some(keys) {
-            return Err(Credentials);
-        }
+        // Look again, because a client can delay its proof until after its password has ended.
+        let mut valid = users.credentials(&self.user, mechanism).into_iter();
+        let keys = valid.find(|keys| {
+            let client_key = xor(&proof, &sign(mechanism, &keys.stored_key, &all));
+            verify_slices_are_equal(&hash(mechanism, &client_key), &keys.stored_key).is_ok()
+        });
+        let keys = keys.ok_or(Credentials)?;
         let signature = STANDARD.encode(sign(mechanism, &keys.server_key, &all));
-        Ok((self.user, format!("v={signature}")))
+        let password = UsedPassword {
+            user: self.user,
+            mechanism: Mechanism::Scram(mechanism),
+            key: keys.stored_key,
+        };
+        Ok((password, format!("v={signature}")))
     }
 }

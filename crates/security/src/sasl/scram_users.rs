@@ -9,8 +9,9 @@ use crate::sasl::scram::{credential_of_password, sign};
 
 /// Looks up SCRAM credentials.
 pub trait ScramUsers: fmt::Debug + Send + Sync {
-    /// Returns the user's credential, if it has one.
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential>;
+    /// Returns the user's valid credentials: none, one, or two during an overlap. They have the same
+    /// salt and iterations.
+    fn credentials(&self, user: &str, mechanism: ScramMechanism) -> Vec<ScramCredential>;
 }
 
 /// The SCRAM users of the controller listener. They come from the settings, because a node needs
@@ -37,8 +38,8 @@ impl NodeUsers {
 }
 
 impl ScramUsers for NodeUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.known.get(&(user.to_owned(), mechanism)).cloned()
+    fn credentials(&self, user: &str, mechanism: ScramMechanism) -> Vec<ScramCredential> {
+        Vec::from_iter(self.known.get(&(user.to_owned(), mechanism)).cloned())
     }
 }
 

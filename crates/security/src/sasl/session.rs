@@ -8,6 +8,7 @@ use crate::sasl::context::SaslContext;
 use crate::sasl::error::LoginError;
 use crate::sasl::mechanism::Mechanism;
 use crate::sasl::scram_server::ScramServer;
+use crate::sasl::used_password::UsedPassword;
 
 /// Minimum time between the starts of two re-authentications.
 const REAUTHENTICATION_INTERVAL_MS: i64 = 1000;
@@ -50,6 +51,7 @@ pub struct SaslSession {
     /// The chosen mechanism with its `connections.max.reauth.ms`.
     chosen: Option<(Mechanism, i64)>,
     principal: Option<Principal>,
+    password: Option<UsedPassword>,
     expires_ms: Option<i64>,
     next_reauthentication_ms: i64,
 }
@@ -62,6 +64,7 @@ impl SaslSession {
             state: State::AwaitsHandshake,
             chosen: None,
             principal: None,
+            password: None,
             expires_ms: None,
             next_reauthentication_ms: i64::MIN,
         }
@@ -77,6 +80,11 @@ impl SaslSession {
         self.principal
             .as_ref()
             .filter(|_| matches!(self.state, State::LoggedIn))
+    }
+
+    /// Returns the password of the last completed login. A token has none.
+    pub fn password(&self) -> Option<&UsedPassword> {
+        self.password.as_ref()
     }
 
     pub(crate) fn mechanism(&self) -> Option<&'static str> {
@@ -156,8 +164,8 @@ impl SaslSession {
             .ok_or(LoginError::Malformed);
         match (state, self.chosen) {
             (State::AwaitsFirst, Some((Mechanism::Plain, _))) => {
-                let user = self.context.plain.verify(message?)?;
-                self.complete(&user, Vec::new(), None, now)
+                let password = UsedPassword::of_plain(&self.context, message?)?;
+                self.complete_with(password, Vec::new(), now)
             }
             (State::AwaitsFirst, Some((Mechanism::Scram(mechanism), _))) => {
                 let (server, first) =
@@ -182,12 +190,23 @@ impl SaslSession {
                 }
             }
             (State::AwaitsProof(server), _) => {
-                let (user, last) = server.finish(message?, &*self.context.scram)?;
-                self.complete(&user, last.into_bytes(), None, now)
+                let (password, last) = server.finish(message?, &*self.context.scram)?;
+                self.complete_with(password, last.into_bytes(), now)
             }
             (State::AwaitsAcknowledgement(error), _) => Err(error),
             _ => Err(LoginError::UnexpectedRequest),
         }
+    }
+
+    fn complete_with(
+        &mut self,
+        password: UsedPassword,
+        message: Vec<u8>,
+        now: Moment,
+    ) -> Result<Step, LoginError> {
+        let step = self.complete(password.user(), message, None, now)?;
+        self.password = Some(password);
+        Ok(step)
     }
 
     fn complete(

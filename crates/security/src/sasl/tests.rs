@@ -15,9 +15,10 @@ use strandline_telemetry::MetricsRegistry;
 use strandline_types::ScramCredential;
 use strandline_types::ScramMechanism::{self, Sha256};
 
+use crate::sasl::mechanism::Mechanism;
 use crate::{
-    LoginError, Moment, NodeLogin, NodeUsers, SaslContext, SaslMetrics, SaslSession, ScramUsers,
-    Step,
+    Grant, LoginError, Moment, NodeLogin, NodeUsers, SaslContext, SaslMetrics, SaslSession,
+    ScramUsers, Step, UsedPassword, credential_of_password, plain_users,
 };
 
 const NOW: Moment = Moment {
@@ -103,18 +104,104 @@ fn scram_needs_the_password_and_a_complete_fresh_proof() {
 }
 
 #[derive(Debug)]
-struct ChangingUsers(Mutex<NodeUsers>);
+struct ChangingUsers(Mutex<Vec<&'static str>>);
 
 impl ScramUsers for ChangingUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.0.lock().credential(user, mechanism)
+    fn credentials(&self, _user: &str, mechanism: ScramMechanism) -> Vec<ScramCredential> {
+        let credential =
+            |password: &&str| credential_of_password(mechanism, password, b"salt", 4096);
+        self.0.lock().iter().map(credential).collect()
+    }
+}
+
+fn context_of(settings: &str, users: &Arc<ChangingUsers>) -> Arc<SaslContext> {
+    let config = broker_config(settings.lines()).unwrap();
+    let metrics = SaslMetrics::register(&MetricsRegistry::new());
+    Arc::new(SaslContext::for_clients(&config, "A", Arc::clone(users) as _, metrics).unwrap())
+}
+
+fn log_in(
+    context: &Arc<SaslContext>,
+    mechanism: Mechanism,
+    password: &str,
+) -> Option<UsedPassword> {
+    let mut server = SaslSession::new(Arc::clone(context));
+    server.handshake(mechanism.name(), 0).unwrap();
+    let login = NodeLogin::new(mechanism, "a", password);
+    let (mut client, first) = login.start([7; 24]);
+    let mut next = Some(first);
+    while let Some(message) = next {
+        let (Step::Challenge(reply) | Step::Complete(reply, _) | Step::Rejected(reply, _)) =
+            server.authenticate(&message, NOW, [0; 16]).ok()?;
+        next = client.step(&reply).unwrap();
+    }
+    server.password().cloned()
+}
+
+// Q-23
+#[test]
+fn both_passwords_of_an_overlap_log_in_and_end_separately() {
+    let users = Arc::new(ChangingUsers(Mutex::new(vec!["new", "old"])));
+    let context = context_of("sasl.enabled.mechanisms=SCRAM-SHA-256", &users);
+    let used = |password| log_in(&context, Mechanism::Scram(Sha256), password);
+    let grant = |password| Grant::of_password(&context, "a", password);
+    assert!(used("other").is_none() && grant("other").is_err());
+    let connections = ["new", "old"].map(|password| used(password).unwrap());
+    let grants = ["new", "old"].map(|password| grant(password).unwrap());
+    for (valid, expected) in [
+        (vec!["new", "old"], [true, true]),
+        (vec!["new"], [true, false]),
+        (vec![], [false, false]),
+    ] {
+        *users.0.lock() = valid;
+        assert_eq!(
+            connections.each_ref().map(|each| each.holds_in(&context)),
+            expected
+        );
+        assert_eq!(
+            grants.each_ref().map(|each| each.holds_in(&context)),
+            expected
+        );
+    }
+}
+
+// Q-23
+#[test]
+fn a_plain_login_ends_only_with_its_own_password() {
+    let users = Arc::new(ChangingUsers(Mutex::default()));
+    let context = |mechanism: &str, options: &str| {
+        let settings =
+            format!("sasl.enabled.mechanisms={mechanism}\nsasl.jaas.config=M required {options};");
+        context_of(&settings, &users)
+    };
+    let first = context("PLAIN", "user_a=one user_b=two");
+    let used = log_in(&first, Mechanism::Plain, "one").unwrap();
+    let grant = Grant::of_password(&first, "a", "one").unwrap();
+    for (next, holds) in [
+        (context("PLAIN", "user_a=one user_b=three"), true),
+        (context("PLAIN", "user_a=two user_b=one"), false),
+        (context("PLAIN", "user_b=one"), false),
+        (context("SCRAM-SHA-256", "user_a=one"), false),
+    ] {
+        assert_eq!([used.holds_in(&next), grant.holds_in(&next)], [holds; 2]);
     }
 }
 
 #[test]
+fn only_listeners_with_plain_define_its_users() {
+    let settings = "listeners=A://:1,B://:2,C://:3
+listener.security.protocol.map=A:SASL_PLAINTEXT,B:SASL_PLAINTEXT,C:PLAINTEXT
+sasl.enabled.mechanisms=PLAIN
+listener.name.b.sasl.enabled.mechanisms=SCRAM-SHA-512
+sasl.jaas.config=M required user_other=x;
+listener.name.a.plain.sasl.jaas.config=M required username=own password=x user_admin=x;";
+    let users = plain_users(&broker_config(settings.lines()).unwrap());
+    assert_eq!(users, [("admin".to_owned(), "A".to_owned())].into());
+}
+
+#[test]
 fn a_user_that_is_deleted_during_the_exchange_cannot_complete_it() {
-    let users = Arc::new(ChangingUsers(Mutex::new(NodeUsers::new([1; 32]))));
-    users.0.lock().add("a,=", "hunter2", Sha256);
+    let users = Arc::new(ChangingUsers(Mutex::new(vec!["hunter2"])));
     let metrics = SaslMetrics::register(&MetricsRegistry::new());
     let context = SaslContext::for_clients(&config(), "A", Arc::clone(&users) as _, metrics);
     let mut server = SaslSession::new(Arc::new(context.unwrap()));
@@ -125,7 +212,7 @@ fn a_user_that_is_deleted_during_the_exchange_cannot_complete_it() {
         panic!("no challenge");
     };
     let proof = client.step(&challenge).unwrap().unwrap();
-    *users.0.lock() = NodeUsers::new([1; 32]);
+    users.0.lock().clear();
     assert_eq!(
         server.authenticate(&proof, NOW, [0; 16]),
         Err(LoginError::Credentials)

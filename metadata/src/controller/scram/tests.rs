@@ -1,4 +1,5 @@
-use strandline_types::ScramMechanism::{self, Sha256, Sha512};
+use proptest::prelude::*;
+use strandline_types::ScramMechanism::{Sha256, Sha512};
 
 use super::*;
 use crate::controller::features::{self, FeatureUpdate};
@@ -6,12 +7,8 @@ use crate::record::{FeatureLevelRecord, METADATA_VERSION, decode_records, encode
 use crate::requests::bootstrap;
 use crate::tests::fixtures::{CLUSTER, apply, brokers};
 
-fn change(
-    user: &str,
-    mechanism: ScramMechanism,
-    iterations: Option<i32>,
-) -> UserScramCredentialRecord {
-    UserScramCredentialRecord {
+fn change(user: &str, mechanism: ScramMechanism, iterations: Option<i32>) -> ScramChange {
+    ScramChange {
         user: user.to_owned(),
         mechanism,
         credential: iterations.map(|iterations| ScramCredential {
@@ -20,7 +17,36 @@ fn change(
             server_key: vec![3],
             iterations,
         }),
+        overlap_end_ms: None,
     }
+}
+
+fn first(user: &str, mechanism: ScramMechanism) -> UserScramCredentialRecord {
+    let change = change(user, mechanism, Some(4096));
+    change.record(&ScramImage::default()).unwrap()
+}
+
+/// Returns a change of user a, whose password is the byte of its stored key.
+fn password(key: u8, overlap_end_ms: Option<i64>) -> ScramChange {
+    let mut change = change("a", Sha512, Some(4096));
+    change.credential.as_mut().unwrap().stored_key = vec![key];
+    change.overlap_end_ms = overlap_end_ms;
+    change
+}
+
+fn after(changes: &[ScramChange]) -> Image {
+    changes.iter().fold(brokers(0), |image, change| {
+        let (records, results) = alter(&image, std::slice::from_ref(change)).unwrap();
+        assert_eq!(results, [Ok(())]);
+        apply(&image, &records)
+    })
+}
+
+fn valid_keys(changes: &[ScramChange], now_ms: i64) -> Vec<u8> {
+    let image = after(changes);
+    let record = image.scram().record("a", Sha512).into_iter();
+    let valid = record.flat_map(|record| record.valid_at(now_ms));
+    valid.map(|credential| credential.stored_key[0]).collect()
 }
 
 fn raised(image: &Image) -> Image {
@@ -73,7 +99,7 @@ fn each_change_succeeds_or_fails_alone() {
 // Do not update these golden bytes. A format change requires a new record version.
 #[test]
 fn credentials_are_in_snapshots_and_keep_their_encoding() {
-    let records = [Record::UserScramCredential(change("a", Sha512, Some(4096)))];
+    let records = [Record::UserScramCredential(first("a", Sha512))];
     let bytes = encode_records(&records);
     assert_eq!(
         bytes,
@@ -108,10 +134,7 @@ fn credentials_need_a_level_that_cannot_be_lowered() {
 fn initial_credentials_apply_only_while_the_cluster_has_none() {
     let levels = [(METADATA_VERSION.to_owned(), 1)];
     let start = |image: &Image, user: &[&str]| {
-        let initial: Vec<_> = user
-            .iter()
-            .map(|user| change(user, Sha256, Some(4096)))
-            .collect();
+        let initial: Vec<_> = user.iter().map(|user| first(user, Sha256)).collect();
         let (records, ()) = features::gate(image, bootstrap(image, &levels, &initial)).unwrap();
         apply(image, &records)
     };
@@ -129,4 +152,92 @@ fn initial_credentials_apply_only_while_the_cluster_has_none() {
     // An upgraded cluster keeps its level, so that it can roll back.
     let upgraded = start(&brokers(1), &["a"]);
     assert!(upgraded.scram().is_empty() && upgraded.features().is_empty());
+}
+
+#[test]
+fn an_overlap_keeps_the_replaced_password_until_its_end() {
+    let start = [password(1, Some(999)), password(2, Some(100))];
+    let then = |change| [&start[..], &[change]].concat();
+    assert_eq!(valid_keys(&start[..1], 0), [1]);
+    assert_eq!(valid_keys(&start, 99), [2, 1]);
+    assert_eq!(valid_keys(&start, 100), [2]);
+    assert_eq!(valid_keys(&then(password(3, None)), 0), [3]);
+    assert_eq!(valid_keys(&then(password(3, Some(200))), 0), [3, 2]);
+    let deletion = change("a", Sha512, None);
+    assert!(valid_keys(&then(deletion), 0).is_empty());
+}
+
+#[test]
+fn the_same_password_can_only_shorten_an_overlap() {
+    let repeated = |end_ms| {
+        [
+            password(1, None),
+            password(2, Some(100)),
+            password(2, end_ms),
+        ]
+    };
+    assert_eq!(valid_keys(&repeated(None), 99), [2, 1]);
+    assert_eq!(valid_keys(&repeated(Some(200)), 99), [2, 1]);
+    assert_eq!(valid_keys(&repeated(Some(200)), 100), [2]);
+    assert_eq!(valid_keys(&repeated(Some(50)), 50), [2]);
+    assert_eq!(valid_keys(&repeated(Some(0)), -1), [2]);
+}
+
+#[test]
+fn an_overlap_needs_one_salt_and_its_level() {
+    let image = raised(&after(&[password(1, None)]));
+    let mut other_salt = password(2, Some(100));
+    other_salt.credential.as_mut().unwrap().salt = vec![9];
+    let mut other_iterations = password(2, Some(100));
+    other_iterations.credential.as_mut().unwrap().iterations = 8192;
+    for change in [other_salt, other_iterations] {
+        assert_eq!(alter(&image, &[change]).unwrap().0, []);
+    }
+    assert!(matches!(
+        features::gate(&image, alter(&image, &[password(2, Some(100))])),
+        Err(RequestError::MetadataVersionTooLow { required: 5 })
+    ));
+}
+
+// Do not update these golden bytes. A format change requires a new record version.
+#[test]
+fn an_overlap_is_in_snapshots_and_keeps_its_encoding() {
+    let image = after(&[password(1, None), password(2, Some(5))]);
+    let records = [image.records().pop().unwrap()];
+    let bytes = encode_records(&records);
+    let credential = |key| [1, 1, 1, key, 1, 3, 0x80, 0x40];
+    let head = [11, 1, 21, 1, b'a', 2, 1];
+    assert_eq!(
+        bytes,
+        [&head[..], &credential(2), &credential(1), &[10]].concat()
+    );
+    assert_eq!(decode_records(&bytes).unwrap(), records);
+}
+
+#[test]
+fn a_change_without_an_overlap_is_sent_as_in_earlier_releases() {
+    let record = serde_json::to_string(&first("a", Sha256)).unwrap();
+    let change: ScramChange = serde_json::from_str(&record).unwrap();
+    assert_eq!(serde_json::to_string(&change).unwrap(), record);
+    assert!(!record.contains("overlap"));
+}
+
+proptest! {
+    #[test]
+    fn a_snapshot_keeps_the_passwords_and_no_change_revives_one(
+        history in prop::collection::vec((0_u8..4, prop::option::of(0_i64..20)), 1..20),
+    ) {
+        let mut changes = Vec::new();
+        for (now_ms, (key, end_ms)) in (0..).zip(history) {
+            let before = valid_keys(&changes, now_ms);
+            changes.push(password(key, end_ms));
+            let valid = valid_keys(&changes, now_ms);
+            prop_assert_eq!(valid[0], key);
+            prop_assert!(valid[1..].iter().all(|old| before.contains(old)));
+        }
+        let image = after(&changes);
+        let snapshot = decode_records(&encode_records(&image.records())).unwrap();
+        let restarted = Image::empty(CLUSTER).after(&snapshot).unwrap();
+        prop_assert_eq!(restarted.scram().record("a", Sha512), image.scram().record("a", Sha512));
+    }
 }

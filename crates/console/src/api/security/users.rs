@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use strandline_client::users;
+use strandline_node::user_messages::ChangeOptions;
 use strandline_types::AclOperation::Alter;
 use strandline_types::{Resource, ScramMechanism};
 
@@ -67,11 +68,12 @@ pub(crate) async fn set_password(call: Call) -> Result<Response> {
     } else {
         users::to_set(&old, chosen)
     };
-    for (at, &(mechanism, iterations)) in new.iter().enumerate() {
+    for (at, hashing) in new.iter().cloned().enumerate() {
+        let mechanism = hashing.mechanism;
         let name = name.clone();
         let password = password.clone();
         let request = tokio::task::spawn_blocking(move || {
-            users::upsertion(&name, &password, mechanism, iterations)
+            users::upsertion(&name, &password, &hashing, ChangeOptions::default())
         });
         let result = users::alter(&call.client, &request.await.map_err(unavailable)?).await;
         result.map_err(|error| unfinished(error.into(), at, mechanism))?;
@@ -97,7 +99,7 @@ pub(crate) async fn delete_user(call: Call) -> Result<Response> {
     } else if call.policy.sasl_listener.is_some() && call.client.caller.principal.name() == name {
         return Err(ErrorKind::Conflict.with(format!("you are signed in as {name}, so this would lock you out: use another administrator's login")));
     }
-    for (at, (mechanism, _)) in all.into_iter().enumerate() {
+    for (at, users::Hashing { mechanism, .. }) in all.into_iter().enumerate() {
         let result = users::alter(&call.client, &users::deletion(&name, mechanism)).await;
         result.map_err(|error| unfinished(error.into(), at, mechanism))?;
     }
@@ -135,7 +137,7 @@ fn unfinished(mut error: ApiError, done: usize, next: ScramMechanism) -> ApiErro
 }
 
 fn mechanisms(all: &[users::Hashing]) -> Vec<Mechanism> {
-    Vec::from_iter(all.iter().map(|hashing| match hashing.0 {
+    Vec::from_iter(all.iter().map(|hashing| match hashing.mechanism {
         ScramMechanism::Sha256 => Mechanism::Sha256,
         ScramMechanism::Sha512 => Mechanism::Sha512,
     }))

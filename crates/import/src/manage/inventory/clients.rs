@@ -17,7 +17,7 @@ pub(super) fn users(theirs: &BTreeMap<String, Vec<Hashing>>, ours: &ScramImage) 
     for (user, credentials) in theirs {
         let reason = "passwords are not copied: set them with 'strandline users set'";
         let finding = Finding::about(Subject::Users, user, reason);
-        for (mechanism, _) in credentials {
+        for Hashing { mechanism, .. } in credentials {
             if ours.get(user, *mechanism).is_none() {
                 found.push(finding.clone().with_detail(mechanism.name().to_owned()));
             }
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn each_missing_credential_is_named() {
         let theirs = [
-            ("ann".to_owned(), vec![(Sha256, 4096), (Sha512, 4096)]),
+            ("ann".to_owned(), [Sha256, Sha512].map(Hashing::new).into()),
             ("bob".to_owned(), Vec::new()),
         ];
         let found = users(&theirs.into(), &ScramImage::default());
