@@ -141,6 +141,9 @@ def test_the_page_leads_from_the_package_to_a_rebuilt_cluster(site):
     assert served_certificate(site, NODES[0], 9092) != old
     wait_until(lambda: query(site, "sum(up)") == [4], "Prometheus to scrape all nodes", 120, 0.2)
     wait_until(lambda: query(site, "sum(strandline_cold_reads_total) > 0"), "Prometheus to see the replay", 120, 0.2)
+    site.operator.run("cp prod/admin.properties old.properties")
+    site.follow("Change the administrator's password")
+    assert "password is wrong" in site.operator.attempt("strandline topics list --command-config old.properties").stderr
     site.follow("Restart the nodes")
     assert [line.split()[-1] for line in site.logs() if "the service exited" in line] == ["0"] * 4
     expected = sorted(FIRST_ORDERS + load.finish())

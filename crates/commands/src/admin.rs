@@ -6,12 +6,13 @@
 mod advice;
 mod apply;
 mod connect;
-mod connection;
+pub(crate) mod connection;
 mod cut;
 mod error;
 mod fragile;
 mod import;
 mod json_file;
+pub(crate) mod login_test;
 mod manage;
 mod new_names;
 mod offsets;

@@ -1,8 +1,9 @@
-//! `strandline init`: writes the files of a secure cluster, adds nodes, and renews certificates.
+//! `strandline init`: writes the files of a secure cluster, adds nodes, renews certificates, and
+//! changes the administrator's password.
 //!
 //! The operator's folder is the only state, and contains the folder of each node. Later commands
-//! read the nodes' settings files, so they follow the operator's edits. No command contacts a node
-//! or the bucket.
+//! read the nodes' settings files, so they follow the operator's edits. Only `rotate` contacts the
+//! nodes, and no command the bucket.
 
 mod add_node;
 mod arguments;
@@ -14,6 +15,7 @@ mod folder;
 mod host;
 mod renew;
 mod report;
+mod rotate;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -23,6 +25,7 @@ use std::process::ExitCode;
 
 use strandline_env::Clock;
 
+use crate::admin::login_test::test_login;
 use crate::exit::{Output, fail, finish, print_error, usage_error};
 use crate::init::arguments::Action;
 use crate::init::error::InitError;
@@ -52,6 +55,7 @@ fn execute(options: &InitOptions, now_seconds: i64) -> Result<Report, InitError>
     match (&options.action, &options.create) {
         (Some(Action::AddNode(options)), _) => add_node::run(options, now_seconds),
         (Some(Action::Renew(options)), _) => renew::run(options, now_seconds),
+        (Some(Action::Rotate(options)), _) => rotate::run(options, test_login),
         (None, Some(create)) => create::run(create, &options.certificates, now_seconds),
         (None, None) => Err(InitError::invalid("give a folder, --node and --bucket")),
     }

@@ -82,7 +82,9 @@ pub(super) fn report_unused(unused: &UnusedSettings) -> Result<(), AdminError> {
     }
 }
 
-fn block_on(command: LocalBoxFuture<'_, Result<Output, AdminError>>) -> Result<Output, AdminError> {
+pub(super) fn block_on<T>(
+    command: LocalBoxFuture<'_, Result<T, AdminError>>,
+) -> Result<T, AdminError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     runtime.enable_all().build()?.block_on(command)
 }
@@ -95,7 +97,10 @@ pub(super) fn router_to(
     router(bootstrap, &client_config(config)?)
 }
 
-fn router(bootstrap: Vec<HostPort>, config: &ClientConfig) -> Result<Router, AdminError> {
+pub(super) fn router(
+    bootstrap: Vec<HostPort>,
+    config: &ClientConfig,
+) -> Result<Router, AdminError> {
     if config.named_login.is_some() {
         return Err(AdminError::usage(
             "only the brokers have the secret that strandline.import.login names: give this command its own login".to_owned(),

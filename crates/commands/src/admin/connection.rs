@@ -2,5 +2,5 @@
 
 pub(super) mod choice;
 pub(super) mod profile;
-pub(super) mod source;
-pub(super) mod store;
+pub(crate) mod source;
+pub(crate) mod store;

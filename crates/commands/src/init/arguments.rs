@@ -16,7 +16,8 @@ const MAX_VALIDITY_DAYS: i64 = 5 * 365;
 #[command(after_help = "Examples:
   strandline init prod --bucket s3://my-bucket/strandline --node 10.0.1.5=eu-central-1a,10.0.2.5=eu-central-1b,10.0.3.5=eu-central-1c
   strandline init add-node prod --node 10.0.1.6=eu-central-1a
-  strandline init renew prod")]
+  strandline init renew prod
+  strandline init rotate prod")]
 pub struct InitOptions {
     #[command(subcommand)]
     pub(super) action: Option<Action>,
@@ -41,6 +42,13 @@ pub(super) enum Action {
   strandline init renew prod
   strandline init renew prod --certificates issued")]
     Renew(RenewOptions),
+    /// Gives the administrator a new password. The nodes load the copied files without a restart.
+    ///
+    /// The command changes admin.properties and your saved profiles only once the new password logs in.
+    #[command(after_help = "Examples:
+  strandline init rotate prod
+  strandline init rotate prod --finish")]
+    Rotate(RotateOptions),
 }
 
 #[derive(Debug, Args)]
@@ -78,6 +86,15 @@ pub(super) struct RenewOptions {
     pub(super) folder: PathBuf,
     #[command(flatten)]
     pub(super) certificates: CertificateOptions,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RotateOptions {
+    /// The operator's folder.
+    pub(super) folder: PathBuf,
+    /// Chooses no new password. Waits up to 30 seconds until the brokers accept the copied one, and changes the profile.
+    #[arg(long = "finish")]
+    pub(super) must_finish: bool,
 }
 
 #[derive(Debug, Args)]

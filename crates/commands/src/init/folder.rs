@@ -108,6 +108,12 @@ impl Folder {
         })
     }
 
+    /// Replaces the file `to` with the file `from`.
+    pub(super) fn rename(&self, from: &str, to: &str) -> Result<(), InitError> {
+        let path = self.join(to);
+        publish(&self.join(from), &path).map_err(InitError::io("write", &path))
+    }
+
     fn node(&self, folder: PathBuf) -> Result<StoredNode, InitError> {
         self.parse(folder.join(SETTINGS), |text| {
             let settings = NodeSettings::parse(text.to_owned())?;

@@ -27,7 +27,7 @@ impl Source {
             .map_err(|why| AdminError::usage(format!("{}: {why}", self.title)))
     }
 
-    pub(super) fn servers(&self) -> Result<Option<Vec<HostPort>>, AdminError> {
+    pub(crate) fn servers(&self) -> Result<Option<Vec<HostPort>>, AdminError> {
         let mut file = self.file()?;
         file.resolve_servers(&self.sources())
             .and_then(|()| file.servers())

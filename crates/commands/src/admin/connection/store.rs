@@ -53,7 +53,7 @@ pub(super) fn choose(name: Option<&str>) -> Result<(), AdminError> {
     write(&folder()?.join(CHOSEN), name.unwrap_or_default())
 }
 
-pub(super) fn names() -> Result<Vec<String>, AdminError> {
+pub(crate) fn names() -> Result<Vec<String>, AdminError> {
     let folder = folder()?;
     let files = fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let files = optional(&folder, files)?.unwrap_or_default();
@@ -63,7 +63,7 @@ pub(super) fn names() -> Result<Vec<String>, AdminError> {
         .collect())
 }
 
-pub(super) fn save(name: &str, text: &str) -> Result<(), AdminError> {
+pub(crate) fn save(name: &str, text: &str) -> Result<(), AdminError> {
     write(&path(name)?, text)
 }
 

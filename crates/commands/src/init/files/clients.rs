@@ -6,16 +6,18 @@ use crate::init::files::layout::{ADMIN_PROFILE, CLIENT_PORT, CLIENT_TEMPLATE, Ne
 use crate::init::files::secrets::Secrets;
 use crate::init::topology::Node;
 
+pub(crate) const ADMIN: &str = "admin";
+
 pub(crate) fn files(nodes: &[Node], secrets: &Secrets, trust_store: &str) -> [NewFile; 2] {
     let connection = connection(nodes, trust_store);
-    let password = &secrets.admin_password;
+    let login = admin_login(&secrets.admin_password);
     let admin = format!(
         "\
 # The administrator's login, which may do everything. Use it with --command-config, or save it:
 #   strandline profile create NAME --command-config {ADMIN_PROFILE}
 {connection}
 sasl.mechanism=PLAIN
-sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"{password}\";
+sasl.jaas.config={login}
 "
     );
     let template = format!(
@@ -37,6 +39,13 @@ compression.type=zstd
         NewFile::secret(ADMIN_PROFILE, admin),
         NewFile::public(CLIENT_TEMPLATE, template),
     ]
+}
+
+/// Returns the administrator's `sasl.jaas.config`.
+pub(crate) fn admin_login(password: &str) -> String {
+    format!(
+        "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"{ADMIN}\" password=\"{password}\";"
+    )
 }
 
 fn connection(nodes: &[Node], trust_store: &str) -> String {

@@ -9,9 +9,13 @@ pub(crate) struct Secrets {
     recovery_secret: String,
 }
 
+pub(crate) fn secret_of(random: [u8; 32]) -> String {
+    random.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 impl Secrets {
     pub(crate) fn new(random: impl Fn() -> [u8; 32]) -> Self {
-        let secret = || random().iter().map(|byte| format!("{byte:02x}")).collect();
+        let secret = || secret_of(random());
         Self {
             admin_password: secret(),
             metrics_token: secret(),
