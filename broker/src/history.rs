@@ -2,7 +2,9 @@
 //! tell where data went. Rules: H-1 to H-13.
 
 pub(crate) mod calls;
+pub(crate) mod compacted_tiering;
 pub(crate) mod erasure;
+pub(crate) mod lag_cost;
 pub(crate) mod listing;
 pub(crate) mod log_lines;
 mod orphaned_transactions;

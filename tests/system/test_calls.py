@@ -122,6 +122,7 @@ BETWEEN_BROKERS = {
     "exporter_purge_cut": peer(PEER, {"purge_cut": 7}),
     "replica_starts": peer(PEER, {"starts": [[ID, 0]]}),
     "only_in_bucket": peer(PEER, {"only_in_bucket": ID}),
+    "compacted_starts": peer(PEER, {"compacted_starts": ID}),
     "has_table_files": peer(PEER, {"has_table_files": ID}),
     "caller_address": peer(PEER, "caller_address"),
     "identity": peer(PEER, "identity"),
@@ -150,6 +151,7 @@ OF_COMMANDS = {
         "invalid",
     ),
     "table_cost": (command({"estimate_table": "t"}, "Describe Topic t"), "success"),
+    "lag_cost": (command({"estimate_lag": {"of_topic": "t"}}, "Describe Topic t"), "success"),
     "import_plan": (command({"import": {"plan": START}}), "invalid"),
     "import_start": (
         command({"import": {"start": START}}, change={"import_start": {"source": "127.0.0.1:1", "topics": "(", "acls": False}}),

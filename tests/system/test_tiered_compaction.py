@@ -129,6 +129,32 @@ def test_a_cold_topic_changes_its_policy_and_returns_after_mistakes(operate):
     succeeded(site.command_on(1, "verify", site.nodes[1].settings["strandline.store.url"]))
 
 
+def test_tiering_ends_only_if_no_key_changes_its_value(operate):
+    site = operate(1, QUICK).start()
+    end = {**LOCAL, "remote.log.delete.on.disable": "true"}
+    site.history("cold", COMPACTED)
+    assert "lose the keys" in site.try_alter("cold", end)
+    site.create("untouched", {**EAGER, "min.cleanable.dirty.ratio": 1})
+    written = site.write("untouched", numbered("untouched"))
+    site.await_tiered("untouched")
+    site.alter("untouched", end)
+    eventually(lambda: not site.objects_with(b"value of untouched"), "the deletion of the objects")
+    assert site.read("untouched") == written
+
+    site.create(TOPIC, EAGER)
+    log = Changelog(site)
+    log.write(numbered("key") * 2)
+    log.await_clean()
+    for change in (LOCAL, end, {**end, "cleanup.policy": "delete"}, {**end, "cleanup.policy": None}):
+        assert "bring back old values" in site.try_alter(TOPIC, change)
+    site.alter(TOPIC, {"cleanup.policy": "delete"})
+    site.edit_files({"strandline.remote.storage.enable": "false"})
+    assert min(site.read(TOPIC)) == 20
+    assert "up to offset 40" in site.try_alter(TOPIC, end)
+    site.delete_records(TOPIC, 40)
+    site.alter(TOPIC, end)
+
+
 def test_a_copy_of_the_cluster_outlives_the_compaction_of_the_original(operate):
     site = operate(1, QUICK).start()
     site.create(TOPIC, {**EAGER, **COLD})
@@ -148,18 +174,23 @@ def test_a_copy_of_the_cluster_outlives_the_compaction_of_the_original(operate):
 @pytest.mark.parametrize(
     "event", ["rebuild", *(pytest.param(it, marks=pytest.mark.long) for it in ("nothing", "restore", "move"))]
 )
-def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate, event):
+def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate, tmp_path, event):
     """The event comes before the log's upload."""
     site = operate(3 if event == "move" else 1, {**QUICK, "replica.fetch.max.bytes": 1}).start()
-    site.create(TOPIC, {**EAGER, "segment.ms": 100, "delete.retention.ms": 0}, [1])
+    site.create(TOPIC, {**EAGER, "segment.ms": 100, "delete.retention.ms": 0, "min.cleanable.dirty.ratio": 1}, [1])
     log = Changelog(site)
     # A new replica skips to the tiered end if its first fetch ends far below it.
     for records in (numbered("first", 1), numbered("gone"), numbered("kept")):
         log.write(records)
     site.await_tiered(TOPIC)
-    # The chain outlives the end of tiering, because the broker cannot remove it.
+    # The chain outlives the end of tiering, as if the brokers had stopped before they could remove it.
+    [chain] = {path.parent for path in site.segment_objects()}
+    shutil.copytree(chain, tmp_path / "chain")
+    site.alter(TOPIC, {**LOCAL, "min.cleanable.dirty.ratio": 0})
+    eventually(lambda: not site.segment_objects(), "the deletion of the objects")
     site.edit_files({"remote.log.storage.system.enable": "false"})
-    site.alter(TOPIC, LOCAL)
+    shutil.rmtree(chain)
+    shutil.copytree(tmp_path / "chain", chain)
     log.write(deleted(numbered("gone")))
     eventually(
         lambda: log.write(numbered("more", 1)) or not any(b"gone" in key for key, _ in site.read(TOPIC).values()),

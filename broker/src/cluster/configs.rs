@@ -62,6 +62,7 @@ fn validate_topic(
         && !after.remote_storage_enable
         && TopicConfig::confirms_deletion(wanted)
         && !TopicConfig::ends_tiering(wanted)
+        && !TopicConfig::compacts_in_bucket(wanted)
     {
         stored.insert("remote.storage.enable".to_owned(), "false".to_owned());
     }

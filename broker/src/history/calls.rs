@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use strandline_hosting::tiering::leaving;
 use strandline_node::call::commands::RestoreConsent;
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{self, TakenCut};
 use strandline_recovery::KeptCuts;
-use strandline_types::{Offset, TopicId};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 use crate::broker::Broker;
 
@@ -25,6 +26,8 @@ strandline_node::calls! {
     pub(crate) ReplicaStarts(Vec<(TopicId, i32)>) -> Vec<Option<(Offset, Offset)>>, Peer "starts";
     /// Counts the records of a topic's led partitions that only the bucket has.
     pub(crate) OnlyInBucket(TopicId) -> i64, Peer "only_in_bucket";
+    /// Reports where the disks and compaction have come in a topic's led partitions.
+    pub(crate) CompactedStarts(TopicId) -> Vec<Starts>, Peer "compacted_starts";
     /// Reports whether a topic's led partitions have files of a table.
     pub(crate) HasTableFiles(TopicId) -> bool, Peer "has_table_files";
     /// Lists the partitions of a deleted topic whose logs the broker still keeps.
@@ -33,6 +36,19 @@ strandline_node::calls! {
     pub(crate) GroupsAt((String, Vec<(i32, Offset)>)) -> Vec<String>, Peer "groups_at";
     /// Returns a leader's producer snapshot at an offset of its local log.
     pub(crate) Producers((TopicId, i32, Offset)) -> Vec<u8>, Peer "producers";
+}
+
+/// A leader's part of the reply to [`CompactedStarts`].
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Starts {
+    pub(crate) partition: i32,
+    pub(crate) leader_epoch: LeaderEpoch,
+    /// The first offset across both tiers.
+    pub(crate) log_start: Offset,
+    /// The first offset on the disk.
+    pub(crate) local_start: Offset,
+    /// Below this offset, the bucket may lack records that the disk has. `None` if that is unknown.
+    pub(crate) cleaned_end: Option<Offset>,
 }
 
 pub(crate) async fn consent(broker: &Broker, consent: RestoreConsent) -> Result<(), Refusal> {

@@ -3,10 +3,11 @@
 use std::collections::HashSet;
 
 use strandline_config::{TableFormat, TopicConfig, TopicKind};
+use strandline_hosting::tiering::Consequences;
 use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
-use strandline_tiering::{MergeLimits, PriceOrigin, RemotePartition, TableKeys};
+use strandline_tiering::{MergeLimits, PriceOrigin, Prices, RemotePartition, TableKeys};
 use strandline_types::Retention;
 
 use super::repair_table::{partitions, tables};
@@ -127,11 +128,19 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
         ours.strandline.table_catalog_commit_interval_ms,
         ours.dynamic().may_compact_tables,
     );
+    let after = Consequences {
+        is_compacted: config.cleanup_policy.compact,
+        has_table: true,
+        followers: all.first()?.replicas.len().saturating_sub(1),
+    };
+    // The partitions of a leader take turns at the uploads that only `segment.ms` asks for.
+    let turn_ms = after.grant_interval_ms() * all.len().div_ceil(leaders.len()) as i64;
+    let roll_ms = config.segment_ms.max(turn_ms);
     let delay_ms = match config.strandline_tier_max_delay_ms {
-        ..=0 => config.segment_ms,
-        delay_ms if config.cleanup_policy.compact => delay_ms.min(config.segment_ms),
+        ..=0 => roll_ms,
+        delay_ms if after.is_compacted => delay_ms.min(roll_ms),
         // Small segments wait for further ones.
-        delay_ms => delay_ms.min(MergeLimits::span_ms(config.segment_ms, config.retention_ms)),
+        delay_ms => delay_ms.min(MergeLimits::span_ms(roll_ms, config.retention_ms)),
     };
     let [writes, reads] = monthly_requests(
         all.len(),
@@ -139,18 +148,22 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
         config.strandline_table_iceberg_enable.then_some(iceberg),
     );
     let prices = broker.replicas.tier()?.prices();
-    let list = match prices.origin() {
+    Some(TableCost {
+        fees: prices.requests(writes, reads),
+        prices: Some(price_list(prices)),
+        partitions: all.len(),
+        delay_ms,
+    })
+}
+
+/// Says whose prices an estimate uses.
+pub(super) fn price_list(prices: &Prices) -> String {
+    match prices.origin() {
         Some(PriceOrigin { name, date, source }) => {
             format!("the list prices of {name} as of {date}, from {source}")
         }
         None => "strandline.store.prices.file, and is in its currency".to_owned(),
-    };
-    Some(TableCost {
-        fees: prices.requests(writes, reads),
-        prices: Some(list),
-        partitions: all.len(),
-        delay_ms,
-    })
+    }
 }
 
 fn origin(

@@ -26,6 +26,8 @@ mod turn;
 pub(crate) mod turns;
 pub(crate) mod upload;
 
-pub use snapshot::{is_due, sweep_interval_ms};
+pub use compaction::intervals_of_lag;
+pub use snapshot::is_due;
+pub use strandline_partition::tiering::budget::Consequences;
 pub use turn::{TierTurn, take_one_turn};
 pub use turns::Turns;

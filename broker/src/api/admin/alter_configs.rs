@@ -24,8 +24,7 @@ use crate::api::security::{dead_letters, lockout, table_names};
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
 use crate::history::calls::{HasTableFiles, OnlyInBucket};
-use crate::history::erasure;
-use crate::history::log_lines;
+use crate::history::{compacted_tiering, erasure, log_lines};
 
 /// What the controller must store for a resource. `None` if the change is already complete.
 type Change = Result<Option<(ConfigResource, ConfigAlteration)>, Failure>;
@@ -222,14 +221,18 @@ async fn check_default_deadline(
 }
 
 /// Refuses to end a topic's tiering without a confirmation while only the bucket has some of its
-/// records. If a leader misses the question, those records stay in the bucket (H-1). Also refuses a
-/// deadline for erasure while the topic has files of a table.
+/// records. If a leader misses the question, those records stay in the bucket (H-1). A compacted topic
+/// has a stricter rule (K-9). Also refuses a deadline for erasure while the topic has files of a table.
 async fn check_bucket(
     context: &RequestContext,
     resource: &ConfigResource,
     alteration: &ConfigAlteration,
 ) -> Result<(), Failure> {
     let broker = &context.broker;
+    // The controller must not apply the change to settings that this broker has not seen.
+    if may_end_tiering(alteration) && !broker.controller.has_newest_image().await {
+        return Err(failure(&RequestError::Timeout));
+    }
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&broker.config));
     // The controller reports the other errors.
@@ -250,6 +253,11 @@ async fn check_bucket(
             return Err((ErrorCode::InvalidConfig, why.to_owned()));
         }
     }
+    let own = previous.cloned().unwrap_or_default();
+    if compacted_tiering::applies(&own, &wanted, &broker.config.get()) {
+        let checked = compacted_tiering::check(broker, topic, &own).await;
+        return checked.map_err(|why| (ErrorCode::InvalidConfig, why));
+    }
     let had_ended = previous.is_some_and(|settings| TopicConfig::ends_tiering(settings));
     if had_ended || !TopicConfig::ends_tiering(&wanted) || TopicConfig::confirms_deletion(&wanted) {
         return Ok(());
@@ -264,6 +272,18 @@ async fn check_bucket(
              with it to delete them, or remote.storage.enable=true to keep them"
             ),
         )),
+    }
+}
+
+fn may_end_tiering(alteration: &ConfigAlteration) -> bool {
+    const NAMES: [&str; 2] = ["remote.storage.enable", "remote.log.delete.on.disable"];
+    match alteration {
+        ConfigAlteration::Replace(entries) => entries
+            .iter()
+            .any(|(name, _)| NAMES.contains(&name.as_str())),
+        ConfigAlteration::Incremental(changes) => changes
+            .iter()
+            .any(|change| NAMES.contains(&change.name.as_str())),
     }
 }
 

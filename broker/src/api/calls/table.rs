@@ -34,7 +34,8 @@ use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
 use crate::history::torn_transactions::{self, Recall};
 use crate::history::{
-    calls as history, erasure, listing, repair_table, table_queries, upload, waiting,
+    calls as history, compacted_tiering, erasure, lag_cost, listing, repair_table, table_queries,
+    upload, waiting,
 };
 use crate::import::{self, CheckImport, CommitImported, ExecuteImport, ImportProgress};
 use crate::share::dead_letters::topic::{self as letters, AppendLetters};
@@ -105,6 +106,7 @@ table! {
     history::RemoveCut as Local: "exporter_purge_cut", Broker, history::purge_cut(broker, call.0).await;
     history::ReplicaStarts as Local: "replica_starts", Broker, Ok(history::starts(broker, &call.0));
     history::OnlyInBucket as Local: "only_in_bucket", Broker, Ok(history::only_in_bucket(broker, call.0));
+    history::CompactedStarts as Local: "compacted_starts", Broker, Ok(compacted_tiering::starts(broker, call.0).await);
     history::HasTableFiles as Local: "has_table_files", Broker, Ok(erasure::has_table_files(broker, call.0));
     history::KeptLogs as Local: "kept_logs", Broker, Ok(broker.replicas.tails.partitions_of(call.0));
     history::GroupsAt as Local: "groups_at", Broker, {
@@ -160,6 +162,7 @@ table! {
     cli::DescribeRepair: "repair_table_status", On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
     cli::CurrentState: "current_state", On(Read, Resource::topic(&call.0.topic)), table_queries::current_state(broker, &call.0).await;
     cli::EstimateTable: "table_cost", On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
+    cli::EstimateLag: "lag_cost", On(Describe, lag_cost::resource(&call.0)), Ok(lag_cost::estimate(broker, &call.0).await);
     cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), {
         let report = broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await;
         report.inspect(|report| topics.extend(report.topics.iter().map(|row| row.topic.clone())))

@@ -2,6 +2,10 @@
 
 use std::fs;
 
+use strandline_hosting::tiering::{leaving, local_retention};
+use strandline_metadata::{AlterConfigs, ConfigAlteration, ConfigResource};
+
+use crate::tests::model::client::alterable;
 use crate::tests::model::complaints::set_tiering;
 use crate::tests::model::plan::{TIERED, TOPICS};
 use crate::tests::model::restored_backups::offsets;
@@ -77,4 +81,49 @@ async fn a_lost_log_does_not_reuse_the_offsets_that_its_chain_has_expired() {
         let read = world.fetch(TIERED, false, 3, 1 << 20).await;
         assert_eq!((read.log_start, read.batches.len()), (3, records));
     }
+}
+
+// K-9
+#[tokio::test]
+async fn no_confirmation_deletes_the_only_copy_of_a_compacted_topics_keys() {
+    let world = world_of(SETUP).await;
+    let topic = TOPICS[TIERED];
+    write(&world, TIERED, 3).await;
+    tier_all(&world, TIERED).await;
+    let partition = world.partition(TIERED);
+    local_retention::apply(&partition, world.now_ms()).unwrap();
+    assert_eq!(partition.log.local_log_start_offset(), 3);
+    world
+        .set_config(2, topic, "remote.storage.enable", true)
+        .await;
+    world
+        .set_config(2, topic, "cleanup.policy", "compact")
+        .await;
+    let end = [
+        ("cleanup.policy", "compact"),
+        ("remote.storage.enable", "false"),
+        ("remote.log.delete.on.disable", "true"),
+    ];
+    let changes = end.map(|(name, value)| alterable(name, Some(value)));
+    let refusal = world.alter(2, topic, changes.into()).await.error_message;
+    assert!(refusal.unwrap().contains("lose the keys"));
+
+    // The records may leave the disk after the handler's check.
+    let settings = end.map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
+    let request = AlterConfigs {
+        resources: vec![(
+            ConfigResource::topic(topic),
+            ConfigAlteration::Replace(settings.into()),
+        )],
+        validate_only: false,
+    };
+    let results = world.broker().controller.alter_configs(request).await;
+    assert!(results.unwrap()[0].is_ok());
+    for _ in 0..2 {
+        tier_once(&world).await;
+        for leaving in leaving::all(&world.broker().host()) {
+            leaving.step(&[]).unwrap();
+        }
+    }
+    assert_eq!(offsets(&world).await, [0, 1, 2]);
 }

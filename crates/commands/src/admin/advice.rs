@@ -1,10 +1,24 @@
-//! What a user must know after changing a topic's settings.
+//! What a user must know after changing settings.
 
 use strandline_client::Router;
-use strandline_node::call::commands::EstimateTable;
+use strandline_client::configs::Resource;
+use strandline_node::call::commands::{EstimateLag, EstimateTable, Lag};
 
 use crate::admin::requests::ask;
 use crate::exit::print_error;
+
+const TABLE_SETTINGS: [&str; 3] = [
+    "strandline.table.format",
+    "strandline.table.iceberg.enable",
+    "strandline.tier.max.delay.ms",
+];
+/// With the last two, an earlier or inherited lag can begin to apply.
+const LAG_SETTINGS: [&str; 3] = [
+    "max.compaction.lag.ms",
+    "cleanup.policy",
+    "remote.storage.enable",
+];
+const DEFAULT_LAG: &str = "log.cleaner.max.compaction.lag.ms";
 
 const BUCKET_PATH: &str = "\
 replication through the bucket saves money above 0.8 MB/s of compressed records per leader on AWS. Below that rate, records go directly
@@ -36,17 +50,37 @@ pub(super) fn print_for(settings: &[(String, String)]) {
     }
 }
 
-/// Prints the cost of the topic's table, if these new settings affect it.
-pub(super) async fn print_table_cost(router: &Router, topic: &str, settings: &[(String, String)]) {
-    const NAMES: [&str; 3] = [
-        "strandline.table.format",
-        "strandline.table.iceberg.enable",
-        "strandline.tier.max.delay.ms",
-    ];
-    // The change has succeeded, even if an older broker or a missing permission prevents the estimate.
-    if settings.iter().any(|setting| NAMES.contains(&&*setting.0))
-        && let Ok(Some(cost)) = ask(router, EstimateTable(topic.to_owned())).await
-    {
-        print_error(&format!("topic {topic}: {cost}"));
+/// Prints the fees that these new settings of a topic or of brokers cause.
+///
+/// The change has succeeded, even if an older broker or a missing permission prevents an estimate.
+pub(super) async fn print_costs(
+    router: &Router,
+    resource: Resource<'_>,
+    settings: &[(String, String)],
+) {
+    let sets = |names: [&str; 3]| settings.iter().any(|setting| names.contains(&&*setting.0));
+    match resource {
+        Resource::Topic(topic) => {
+            if sets(TABLE_SETTINGS)
+                && let Ok(Some(cost)) = ask(router, EstimateTable(topic.to_owned())).await
+            {
+                print_error(&format!("topic {topic}: {cost}"));
+            }
+            if sets(LAG_SETTINGS)
+                && let Ok(Some(cost)) =
+                    ask(router, EstimateLag(Lag::OfTopic(topic.to_owned()))).await
+            {
+                print_error(&format!("topic {topic}: {cost}"));
+            }
+        }
+        Resource::Cluster | Resource::Broker(_) => {
+            let default = settings.iter().find(|setting| setting.0 == DEFAULT_LAG);
+            if let Some(lag_ms) = default.and_then(|setting| setting.1.trim().parse().ok())
+                && let Ok(Some(cost)) = ask(router, EstimateLag(Lag::Default(lag_ms))).await
+            {
+                print_error(&format!("as the default, {cost}"));
+            }
+        }
+        Resource::Group(_) => {}
     }
 }

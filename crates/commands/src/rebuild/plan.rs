@@ -363,9 +363,7 @@ impl Planner<'_> {
                 .topics()
                 .by_id(id)
                 .and_then(|topic| image.configs().topic(topic.name()));
-            let is_given_up = own.is_some_and(|overrides| {
-                TopicConfig::ends_tiering(overrides) && TopicConfig::confirms_deletion(overrides)
-            });
+            let is_given_up = own.is_some_and(|overrides| TopicConfig::gives_up_bucket(overrides));
             let is_whole = self.source.cut.log(id, index).is_some_and(|log| {
                 let first = log
                     .pieces

@@ -16,6 +16,14 @@ impl TopicConfig {
         overrides.contains_key(TIERED_COMPACTION)
     }
 
+    /// Returns `true` if the records that are only in the bucket may go, because tiering has ended. No
+    /// confirmation gives up those of a topic that is or was compacted there (K-9).
+    pub fn gives_up_bucket(overrides: &Overrides) -> bool {
+        Self::ends_tiering(overrides)
+            && Self::confirms_deletion(overrides)
+            && !Self::compacts_in_bucket(overrides)
+    }
+
     /// Returns the overrides to store if a client replaces `previous` with `wanted`.
     pub fn with_place_of_compaction(
         previous: Option<&Overrides>,

@@ -1,4 +1,4 @@
-//! Derives a partition's settings from those of its topic. Rules: H-1.
+//! Derives a partition's settings from those of its topic. Rules: H-1, K-9.
 //!
 //! A log whose oldest records are only in the bucket stays tiered, whichever setting turns tiering
 //! off. It uploads nothing more and is not compacted, and its retention still applies.
@@ -28,6 +28,8 @@ pub(crate) struct TopicSettings {
     read_only: Option<Arc<TopicConfig>>,
     /// Whether the topic's own settings turn tiering off.
     pub(crate) ends_tiering: bool,
+    /// Whether that may remove the records that are only in the bucket.
+    pub(crate) gives_up_bucket: bool,
     /// Whether the topic is or was compacted in the bucket.
     pub(crate) compacts_in_bucket: bool,
     /// Set while a lowered retention can be undone, or is being made final.
@@ -72,6 +74,7 @@ impl TopicSettings {
             is_importing: image.import().is_some(),
             read_only,
             ends_tiering: is_off && TopicConfig::ends_tiering(overrides),
+            gives_up_bucket: TopicConfig::gives_up_bucket(overrides),
             compacts_in_bucket: TopicConfig::compacts_in_bucket(overrides),
             hold,
             arrival_window_ms: broker.arrival_window_ms(),
@@ -86,15 +89,15 @@ impl TopicSettings {
         is_replicated: bool,
     ) -> &Arc<TopicConfig> {
         // A single replica has no other log to wait for.
-        let may_lose_them = self.topic.remote_log_delete_on_disable && !is_replicated;
+        let may_lose_them = self.gives_up_bucket && !is_replicated;
         let read_only = self.read_only.as_ref();
         // Only a tiered log can hide the records of its chain, and show them again.
         let is_held = |config: &TopicConfig| {
             self.hold.is_some() && !self.ends_tiering && config.remote_storage_enable
         };
         // K-4: a broker without a cold tier must not clean a log that will continue its chain.
-        let needs_chain = depends_on_bucket
-            || self.compacts_in_bucket && self.topic.cleanup_policy.compact && !self.ends_tiering;
+        // K-9: under any policy, that log has old values which only the chain hides.
+        let needs_chain = depends_on_bucket || self.compacts_in_bucket && !self.ends_tiering;
         let read_only =
             read_only.filter(|config| (needs_chain || is_held(config)) && !may_lose_them);
         read_only.unwrap_or(&self.topic)

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use strandline_config::{BrokerConfig, TopicConfig};
 use strandline_log::{CleanReport, CleanerStatus};
+use strandline_partition::tiering::budget::Intervals;
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_tiering::{CompactionReport, TieringError};
 use strandline_types::millis_or_zero;
@@ -18,12 +20,37 @@ use crate::disks::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::repair::report;
+use crate::tiering::snapshot;
 use crate::work::scheduler::{Job, Scan, Work};
 use round::Round;
 
 /// Limits of the time between two plans. The upper one lets a lowered `log.cleaner.backoff.ms` apply.
 const MIN_PAUSE_MS: i64 = 50;
 const MAX_PAUSE_MS: i64 = 15_000;
+
+/// Returns how often `max.compaction.lag.ms` causes work on a partition that gets records all the time,
+/// if the topic is compacted in the bucket.
+pub fn intervals_of_lag(topic: &TopicConfig, broker: &BrokerConfig) -> Option<Intervals> {
+    let settings = &broker.settings;
+    let wait_ms = topic.max_compaction_wait_ms();
+    // One scan sees a new record, and a later one finds that it has waited too long.
+    let scan_ms = settings.remote_log_manager_task_interval_ms.clamp(1, 1000);
+    let upload_ms = wait_ms.saturating_add(scan_ms);
+    round::applies_to(topic).then(|| Intervals {
+        upload_ms,
+        round_ms: upload_ms.max(pause_ms(broker)),
+        deletion_ms: upload_ms.max(settings.log_retention_check_interval_ms),
+        sweep_ms: match snapshot::sweep_interval_ms(topic, broker) {
+            0 => i64::MAX,
+            interval_ms => interval_ms,
+        },
+    })
+}
+
+fn pause_ms(broker: &BrokerConfig) -> i64 {
+    let wanted_ms = broker.settings.log_cleaner_backoff_ms;
+    wanted_ms.clamp(MIN_PAUSE_MS, MAX_PAUSE_MS)
+}
 
 #[derive(Clone)]
 pub(crate) struct Compaction {
@@ -42,8 +69,7 @@ impl Work for Compaction {
     }
 
     fn interval(&self) -> Option<Duration> {
-        let pause_ms = self.host.config.get().settings.log_cleaner_backoff_ms;
-        Some(millis_or_zero(pause_ms.clamp(MIN_PAUSE_MS, MAX_PAUSE_MS)))
+        Some(millis_or_zero(pause_ms(&self.host.config.get())))
     }
 
     async fn scan(&mut self) -> Scan {

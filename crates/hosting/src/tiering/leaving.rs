@@ -91,7 +91,7 @@ impl Leaving {
             stored: log.start().stored_offset(),
             local: log.local_log_start_offset(),
         };
-        let is_confirmed = settings.topic.remote_log_delete_on_disable;
+        let is_confirmed = settings.gives_up_bucket;
         let is_short = partition.replica().damage.exists();
         match leaving::next(own, &others, is_confirmed, is_short) {
             Leave::Wait => {}

@@ -171,7 +171,7 @@ pub(super) fn settings(partition: &Partition) -> Settings {
 }
 
 /// Returns the time between a partition's sweeps, or 0 if it has none.
-pub fn sweep_interval_ms(topic: &TopicConfig, broker: &BrokerConfig) -> i64 {
+pub(super) fn sweep_interval_ms(topic: &TopicConfig, broker: &BrokerConfig) -> i64 {
     let usual_ms = broker.strandline.tier_sweep_interval_ms;
     match topic.cleanup_policy.compact {
         // The object of a failed upload may have erased values.

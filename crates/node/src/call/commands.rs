@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use strandline_balancer::messages::Report;
+use strandline_config::units::spell_duration;
 use strandline_metadata::UndoKey;
 use strandline_types::BrokerId;
 
@@ -54,6 +55,8 @@ crate::calls! {
     pub CurrentState(StateRequest) -> Vec<StateQuery>, Command "current_state";
     /// Estimates the fees of a topic's table, if it has one.
     pub EstimateTable(String) -> Option<TableCost>, Command "estimate_table";
+    /// Estimates the fees that a `max.compaction.lag.ms` causes, if they are worth a mention.
+    pub EstimateLag(Lag) -> Option<LagCost>, Command "estimate_lag";
     /// Executes a subcommand of `strandline import`.
     pub Import(Box<import_messages::Command>) -> import_messages::Report, Command "import";
 
@@ -150,4 +153,42 @@ pub struct LostBrokers {
 pub struct RestoreConsent {
     /// Whether the partitions may do without damaged or missing objects.
     pub accepts_loss: bool,
+}
+
+/// The content of [`EstimateLag`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lag {
+    /// The current one of this topic.
+    OfTopic(String),
+    /// This default of the brokers in ms, for the topics that inherit it.
+    Default(i64),
+}
+
+/// The monthly fees for the requests that a lag demands, if each partition gets a few records all the time.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LagCost {
+    /// The lag in ms.
+    pub lag_ms: i64,
+    /// For one partition, in the currency of the broker's price list.
+    pub fees_per_partition: f64,
+    /// The number of compacted partitions that have this lag.
+    pub partitions: usize,
+    /// Says whose prices these are.
+    pub prices: String,
+}
+
+impl std::fmt::Display for LagCost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "a max.compaction.lag.ms of {} costs about ${:.2} a month in requests for {} compacted partition{} (${:.2} per partition) if each gets records all the time. A longer lag lowers that. The estimate uses {}",
+            spell_duration(self.lag_ms),
+            self.fees_per_partition * self.partitions as f64,
+            self.partitions,
+            if self.partitions == 1 { "" } else { "s" },
+            self.fees_per_partition,
+            self.prices
+        )
+    }
 }

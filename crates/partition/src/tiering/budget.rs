@@ -70,12 +70,7 @@ impl Budget {
     ) {
         grants.give(with_upload);
         grants.last_ms = Some(now_ms);
-        let upload = OBJECT + UPKEEP + TABLE * u64::from(after.has_table);
-        let round = ROUND + COMMIT + after.followers as u64;
-        self.charge(
-            upload * u64::from(with_upload) + round * u64::from(after.is_compacted),
-            now_ms,
-        );
+        self.charge(after.requests(with_upload), now_ms);
     }
 
     /// Charges for a granted round's objects. The grant has paid for the first.
@@ -84,9 +79,30 @@ impl Budget {
     }
 
     fn charge(&mut self, requests: u64, now_ms: i64) {
-        let wait_ms = (requests * 60_000).div_ceil(REQUESTS_PER_MINUTE);
-        self.paid_ms = self.paid_ms.max(now_ms).saturating_add_unsigned(wait_ms);
+        self.paid_ms = self
+            .paid_ms
+            .max(now_ms)
+            .saturating_add(payment_ms(requests));
     }
+}
+
+impl Consequences {
+    /// Returns the time between the granted uploads of a broker's only waiting partition, in ms.
+    pub fn grant_interval_ms(self) -> i64 {
+        payment_ms(self.requests(true))
+    }
+
+    fn requests(self, with_upload: bool) -> u64 {
+        let upload = OBJECT + UPKEEP + TABLE * u64::from(self.has_table);
+        let round = ROUND + COMMIT + self.followers as u64;
+        upload * u64::from(with_upload) + round * u64::from(self.is_compacted)
+    }
+}
+
+fn payment_ms(requests: u64) -> i64 {
+    (requests * 60_000)
+        .div_ceil(REQUESTS_PER_MINUTE)
+        .cast_signed()
 }
 
 impl Grants {

@@ -39,8 +39,8 @@ pub enum Leave {
     Purge,
 }
 
-/// Returns the leader's next step. `is_confirmed` is `remote.log.delete.on.disable`. `is_short` says
-/// that an earlier leader had more on its disk than this one.
+/// Returns the leader's next step. `is_confirmed` allows the loss of records that are only in the bucket.
+/// `is_short` says that an earlier leader had more on its disk than this one.
 pub fn next(own: LogStarts, others: &[OtherReplica], is_confirmed: bool, is_short: bool) -> Leave {
     let in_sync = || others.iter().filter(|other| other.is_in_sync);
     if own.local <= own.stored {

@@ -60,17 +60,18 @@ pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<E
             Ok(()) => done += batch.len(),
             Err(error) => return (done, Some(error)),
         }
-        if let Request::CreateTopic(topic, _) | Request::Configure(Resource::Topic(topic)) =
-            batch[0].request
-        {
-            let new = batch[0]
-                .values
-                .iter()
-                .filter_map(|difference| Some((difference.name.clone(), difference.new.clone()?)));
-            let new = Vec::from_iter(new);
-            advice::print_table_cost(router, topic, &new).await;
-            settings.extend(new);
-        }
+        let resource = match batch[0].request {
+            Request::CreateTopic(topic, _) => Resource::Topic(topic),
+            Request::Configure(resource) => resource,
+            _ => continue,
+        };
+        let new = batch[0]
+            .values
+            .iter()
+            .filter_map(|difference| Some((difference.name.clone(), difference.new.clone()?)));
+        let new = Vec::from_iter(new);
+        advice::print_costs(router, resource, &new).await;
+        settings.extend(new);
     }
     advice::print_for(&settings);
     (done, None)

@@ -149,11 +149,8 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                     print_error(COMPACTION_WARNING);
                 }
                 let changed = alter(router, &options.connect, resource, changes, *dry_run).await;
-                if changed.is_ok()
-                    && let Some(topic) = &target.topic
-                    && !dry_run
-                {
-                    advice::print_table_cost(router, topic, settings).await;
+                if changed.is_ok() && !dry_run {
+                    advice::print_costs(router, resource, settings).await;
                 }
                 changed.inspect(|_| advice::print_for(settings))
             }

@@ -276,7 +276,7 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     }
     if !options.dry_run {
         await_spread(router, name, &|partitions| partitions > 0).await;
-        advice::print_table_cost(router, name, &options.set).await;
+        advice::print_costs(router, Resource::Topic(name), &options.set).await;
     }
     advice::print_for(&options.set);
     Ok(listing.outcome(options.dry_run, &format!("created {title}")))
