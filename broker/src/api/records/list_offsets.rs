@@ -222,7 +222,8 @@ async fn lookup(
     if needs_end && !Leader::of(partition).is_high_watermark_current() {
         // O-4: this leader's high watermark may still be lower than one that clients have seen.
         return Err(match version {
-            0..=4 => ErrorCode::LeaderNotAvailable,
+            // Kafka's LEADER_NOT_AVAILABLE would make librdkafka report -1; see `with_retries`.
+            0..=4 => ErrorCode::NotLeaderOrFollower,
             _ => ErrorCode::OffsetNotAvailable,
         });
     }

@@ -104,6 +104,34 @@ async fn acks_all_is_rejected_below_min_isr() {
     assert_eq!(result.await, Ok(()));
 }
 
+// O-4
+#[tokio::test]
+async fn a_new_leader_refuses_a_lookup_with_a_code_that_librdkafka_does_not_retry() {
+    let world = world_of(SETUP).await;
+    let here = world.broker().node_id;
+    let image = world.broker().metadata.image();
+    let mut image = replicate(&world, &image, vec![here, OTHER]).await;
+    assert_eq!(produce(&world, 1).await, 0);
+    for leader in [None, Some(here)] {
+        image = change_partition(&world, &image, TOPICS[PLAIN], |change| {
+            change.leader = Some(leader);
+        })
+        .await;
+    }
+    let partition = m::list_offsets_request::ListOffsetsPartition::default().with_timestamp(-1);
+    let topic = m::list_offsets_request::ListOffsetsTopic::default()
+        .with_name(m::TopicName(StrBytes::from_static_str(TOPICS[PLAIN])))
+        .with_partitions(vec![partition]);
+    let request = m::ListOffsetsRequest::default().with_topics(vec![topic]);
+    for (version, expected) in [
+        (2, ErrorCode::NotLeaderOrFollower),
+        (7, ErrorCode::OffsetNotAvailable),
+    ] {
+        let response: m::ListOffsetsResponse = world.call(version, &request).await;
+        assert_eq!(response.topics[0].partitions[0].error_code, expected.code());
+    }
+}
+
 //
 #[tokio::test]
 async fn a_client_that_claims_to_be_a_replica_changes_nothing() {
