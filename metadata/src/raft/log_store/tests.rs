@@ -112,6 +112,12 @@ impl Model {
             .map_or(purged, |entry| entry.log_id.index + 1)
     }
 
+    fn without_credentials(mut self) -> Self {
+        let entries = self.entries.into_iter();
+        self.entries = entries.map(|entry| with_access(entry, None)).collect();
+        self
+    }
+
     async fn read(store: &mut LogStore) -> Self {
         let state = store.get_log_state().await.unwrap();
         let model = Self {
@@ -275,14 +281,8 @@ impl History {
             }
             Op::Crash { at } => self.crash(at),
         }
-        let mut found = Model::read(&mut self.store).await;
-        found.entries = Vec::from_iter(
-            found
-                .entries
-                .into_iter()
-                .map(|entry| with_access(entry, None)),
-        );
-        assert_eq!(found, self.model);
+        let found = Model::read(&mut self.store).await;
+        assert_eq!(found.without_credentials(), self.model);
     }
 
     async fn purge(&mut self, last: LogId) {
@@ -353,7 +353,7 @@ async fn after_crash(disk: &BTreeMap<u64, Vec<u8>>, file: u64, len: u64) -> Mode
         fs::write(log_path(dir.path(), *number), &bytes[..len]).unwrap();
     }
     let mut store = LogStore::open(dir.path(), SMALL, None).unwrap();
-    let model = Model::read(&mut store).await;
+    let model = Model::read(&mut store).await.without_credentials();
     store.stop();
     model
 }
