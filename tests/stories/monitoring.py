@@ -327,7 +327,10 @@ def main():
                 load.create(cluster, "table", strandline_table_format="parquet")
                 load.create(cluster, "late", retention_ms=3_600_000)
                 send(load.producer(cluster.bootstrap), "late", [0], [0])
+                load.create(cluster, "paused", remote_log_copy_disable="true")
+                send(load.producer(cluster.bootstrap), "paused", [0], [0])
                 alerts(prometheus)
+                wire.delete_topic(cluster.bootstrap, "paused")
                 wire.delete_topic(cluster.bootstrap, "late")
                 wire.delete_topic(cluster.bootstrap, "table")
             with suite.check("a frozen leader hides only the lag of its own partitions"):

@@ -2,6 +2,7 @@
 
 from console_api import Api
 from operated import LOCAL, WARM, eventually, numbered
+from rebuilding import await_cut
 
 
 def test_records_outside_the_cuts_are_counted_by_topic(operate):
@@ -13,7 +14,7 @@ def test_records_outside_the_cuts_are_counted_by_topic(operate):
     site.await_tiered("paused")
     site.alter("paused", {"remote.log.copy.disable": "true"})
     site.write("paused", numbered("later", 7))
-    site.cut()
+    await_cut(node)
 
     def losses():
         samples = (sample for sample in node.metrics() if sample[0] == "strandline_unprotected_records")
@@ -31,7 +32,7 @@ def test_records_outside_the_cuts_are_counted_by_topic(operate):
     # The cuts keep the records that they already have.
     site.alter(None, {"strandline.recovery.untiered.enable": "false"})
     site.write("safe", numbered("later", 3))
-    site.cut()
+    await_cut(node)
     assert losses()["safe", "not_in_cuts"] == 3
 
     report = site.rebuild()
