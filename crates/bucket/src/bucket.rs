@@ -429,13 +429,18 @@ impl Bucket {
         let Some(store) = &self.pages else {
             return false;
         };
+        let mut prefix = path.to_string();
+        // On Azure, the library drops a blob whose name equals the prefix.
+        if self.kind == StoreKind::Azure {
+            prefix.pop();
+        }
         let mut options = PaginatedListOptions {
             delimiter: Some("/".into()),
             ..Default::default()
         };
         for _ in 0..CONFIRMING_PAGES {
             let list = || {
-                let page = store.list_paginated(Some(path.as_ref()), options.clone());
+                let page = store.list_paginated(Some(&prefix), options.clone());
                 page.map_ok(|page| (page, 0))
             };
             let Ok(page) = self.retrying(Op::List, key, policy, list).await else {

@@ -58,7 +58,7 @@ async fn listing_without_the_key_confirms_the_404() {
         server.on("k HTTP", vec![reply(404, ""); 3]);
         assert!(bucket.get("k").await.unwrap_err().is_not_found());
         assert!(bucket.head("k").await.unwrap_err().is_not_found());
-        assert_eq!(server.requests("prefix=p%2Fk").len(), 2, "{scheme}");
+        assert_eq!(server.requests("prefix=p%2F").len(), 2, "{scheme}");
         assert_eq!(bucket.activity().failed, 0);
     }
 }
