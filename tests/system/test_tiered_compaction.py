@@ -132,13 +132,14 @@ def test_a_cold_topic_changes_its_policy_and_returns_after_mistakes(operate):
 def test_tiering_ends_only_if_no_key_changes_its_value(operate):
     site = operate(1, QUICK).start()
     end = {**LOCAL, "remote.log.delete.on.disable": "true"}
-    site.history("cold", COMPACTED)
+    site.history("cold", {**COMPACTED, "min.cleanable.dirty.ratio": 1})
     assert "lose the keys" in site.try_alter("cold", end)
+    objects = site.segment_objects()
     site.create("untouched", {**EAGER, "min.cleanable.dirty.ratio": 1})
     written = site.write("untouched", numbered("untouched"))
     site.await_tiered("untouched")
     site.alter("untouched", end)
-    eventually(lambda: not site.objects_with(b"value of untouched"), "the deletion of the objects")
+    eventually(lambda: site.segment_objects() == objects, "the deletion of the objects")
     assert site.read("untouched") == written
 
     site.create(TOPIC, EAGER)
