@@ -103,7 +103,7 @@ settings! {
     min_cleanable_dirty_ratio: f64 = fraction("min.cleanable.dirty.ratio", "0.5", 0.0, 1.0).inherits(&[same("log.cleaner.min.cleanable.ratio")]).keeps_data();
     "Minimum time before a record can be compacted, in ms."
     min_compaction_lag_ms: i64 = long("min.compaction.lag.ms", "0").at_least(0).inherits(&[same("log.cleaner.min.compaction.lag.ms")]).removes_data(&[when(Falls, Compaction, "lets compaction remove records sooner")]);
-    "Minimum number of in-sync replicas required for writes with acks=all. In a new cluster, a topic that is created with two replicas gets 1 as its own value, unless it or a broker has one. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."
+    "Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."
     min_insync_replicas: i32 = int("min.insync.replicas", "2").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]).keeps_data();
     "Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]).keeps_data();
