@@ -26,7 +26,7 @@ LOGINS = {"tls": TLS, "sasl": {"mechanisms": ["SCRAM-SHA-512"]}}
 BALANCERS = {"enabled": True, "host": "kafka-{id}.example.org"}
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 GOOD = [
-    {},
+    {"config": None},
     {**VALUES, "replicas": 3, "previous": {"replicas": 5, "size": "1Ti"}},
     {"replicas": 1, "voters": 1, "zones": {"rackFromNode": False}, "oneBrokerPerNode": False, "scaleDownPolicy": False, "resources": None,
      "serviceAccount": {"create": False, "name": "mine"}, "clusterSecret": {"existingSecret": "mine"}, "restart": {"byHand": True}, "ipv6": True},

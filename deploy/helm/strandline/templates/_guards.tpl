@@ -86,7 +86,7 @@ strandline/checked-scale-down-from: {{ $previous | quote }}
 {{- $values := .Values }}
 {{- $hasLogins := include "strandline.hasLogins" . }}
 {{- $acls := ($values.acls).enabled }}
-{{- $hasOwnAuthorizer := get $values.config "authorizer.class.name" }}
+{{- $hasOwnAuthorizer := get ($values.config | default dict) "authorizer.class.name" }}
 {{- if and $values.external.enabled (not $hasLogins) (not $values.external.allowAnonymous) }}
   {{- fail "external.enabled would open the cluster to clients without a login: set sasl.mechanisms or tls.clientAuth=required, or external.allowAnonymous" }}
 {{- end }}

@@ -57,7 +57,7 @@ listener.name.controller.ssl.principal.mapping.rules=RULE:^.*$/strandline-node/
 
 {{/* All settings of one broker. It has the same argument. */}}
 {{- define "strandline.settings" -}}
-{{- $values := (first .).Values }}{{ $config := deepCopy $values.config }}
+{{- $values := (first .).Values }}{{ $config := deepCopy ($values.config | default dict) }}
 {{- if ($values.acls).enabled }}
   {{- $_ := set $config "super.users" (list "User:strandline-node" (get $config "super.users") | compact | join ";") }}
 {{- end }}
