@@ -439,6 +439,10 @@ def test_a_cleanup_at_the_source_locks_out_no_moved_client(source, site, moving)
     of_group("delete")
     eventually(lambda: users(site) == {"old", "moved"}, "the revocation")
     assert "billing" in succeeded(site.command("acls", "list"))
+    # The last topic ends the import, which removes its credentials.
+    assert moving.report("status")["source"]
+    moving.promote("--topics", "payments")
+    assert moving.report("status", code=None)["source"] is None
 
 
 def test_no_revocation_opens_a_topic_to_all(operate, relay, source):

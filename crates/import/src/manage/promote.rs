@@ -2,6 +2,8 @@
 //!
 //! **Crash safety**: one metadata entry promotes all topics. Until then, the command can be repeated.
 
+use std::collections::BTreeSet;
+
 use futures::future::join_all;
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{ChangeImport, Image};
@@ -19,12 +21,16 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
     let scope = Selection::new(request.topics.as_deref(), "")?;
     let mut round = Round::run(node, memory, &scope, !request.is_forced).await;
     let image = node.metadata.image();
-    let is_last = request.topics.is_none();
     if round.report.topics.is_empty() {
         return Err("no matching topic is being imported".to_owned());
     }
     let topics = ids(&image, &round.report, request.is_forced);
     let names = Vec::from_iter(round.report.topics.iter().map(|row| row.topic.clone()));
+    let promoted = BTreeSet::from_iter(&names);
+    let is_last = request.topics.is_none()
+        || acls::running(&image)
+            .iter()
+            .all(|name| promoted.contains(name));
     let denials = acls::write_denials(&image, &names);
     round.report.notes.extend(denials);
     Box::pin(review::add(node, memory, &mut round)).await;
