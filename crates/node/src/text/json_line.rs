@@ -141,6 +141,7 @@ pub fn parse(text: &[u8], now_ms: i64) -> Result<Parsed, String> {
         value: line.value.map(|value| value.0),
         headers: headers.collect(),
     };
+    let is_whole_export = line.topic.is_some() && line.offset.is_some();
     let mut has_unchecked_data = false;
     for (part, data, checksum) in [
         (Part::Key, line.key_data, line.key_data_checksum),
@@ -152,7 +153,9 @@ pub fn parse(text: &[u8], now_ms: i64) -> Result<Parsed, String> {
             // A filter such as jq writes null for a field that the line lacks.
             None if data.get() == "null" => {}
             // Release 0.6.0 wrote no checksums, and decoded only what names a schema.
-            None if Frame::of(&record, part).is_some() => has_unchecked_data = true,
+            None if is_whole_export && Frame::of(&record, part).is_some() => {
+                has_unchecked_data = true
+            }
             _ => return Err(edited(part)),
         }
     }
@@ -169,7 +172,7 @@ fn edited(part: Part) -> String {
         Part::Value => "value",
     };
     format!(
-        "{name}_data was edited, but produce cannot encode it, and would store the unchanged {name}: put the encoded bytes into {name}, and remove {name}_data"
+        "{name}_data was edited or lacks its checksum, but produce cannot encode it, and would store the unchanged {name}: put the encoded bytes into {name}, and remove {name}_data"
     )
 }
 
@@ -262,7 +265,11 @@ mod tests {
 
     #[test]
     fn data_without_a_checksum_needs_bytes_that_it_can_come_from() {
-        let old = json!({"value": {"base64": "AAAAAAH/"}, "value_data": {"total": 1}});
+        let mut old = json!({"value": {"base64": "AAAAAAH/"}, "value_data": {"total": 1}});
+        // A filter that picks fields drops the checksum.
+        assert!(parse_json(&old).is_err());
+        old["topic"] = json!("t");
+        old["offset"] = json!(0);
         assert!(parse_json(&old).unwrap().has_unchecked_data);
         assert!(parse_json(&json!({"value": null, "value_data": {"total": 1}})).is_err());
         assert!(parse_json(&json!({"value": "a", "value_data": null})).is_ok());
