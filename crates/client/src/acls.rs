@@ -176,8 +176,14 @@ fn principal_doubt(principal: &str) -> Option<&'static str> {
     let Some(name) = principal.strip_prefix("User:") else {
         return Some("a user's principal starts with User:");
     };
-    if name.is_empty() || name.trim() != name || name.contains("User:") {
+    let is_subject = name.contains('=');
+    let is_list = name.contains(',') && !is_subject;
+    if name.is_empty() || name.trim() != name || name.contains("User:") || is_list {
         return Some("User: needs exactly one name, without spaces around it");
+    }
+    // keytool and openssl print these spaces, but a principal has the form of RFC 2253.
+    if is_subject && (name.replace("\\,", "").contains(", ") || name.contains(" = ")) {
+        return Some("a certificate's subject has no spaces around its commas and equals signs");
     }
     // A certificate's name can have a host such as *.example.org.
     (name != "*" && name.replace("*.", "").contains('*'))
@@ -279,6 +285,9 @@ mod tests {
             "User:",
             "User: bob",
             "User:a,User:b",
+            "User:a,b",
+            "User:CN=bob, O=Shop",
+            "User:CN = bob",
             "User:svc-*",
         ];
         let hosts = ["localhost", "10.0.0.*", "0.0.0.0", "::"];
