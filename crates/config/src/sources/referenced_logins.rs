@@ -11,6 +11,8 @@ use crate::reader::Given;
 use crate::value::Secret;
 
 pub(crate) const JAAS_CONFIG: &str = "sasl.jaas.config";
+const FIXED_LOGIN: &str = "the controller listener loads its login only at a start, and the other nodes reject a new one: \
+    restore it before this node restarts, and see docs/reference/access-control.md";
 
 /// The static JAAS entries with references, by the prefix of their names.
 #[derive(Clone, Default)]
@@ -49,30 +51,34 @@ impl ReferencedLogins {
         self.entries.is_empty()
     }
 
-    /// Returns the entries that differ from `layers`, except those of the listener `skipped`.
+    /// Returns the entries that differ from `layers`. A change for the listener `controller` is an error.
     pub(crate) fn reread(
         &self,
         layers: &Layers,
-        skipped: Option<&str>,
+        controller: Option<&str>,
     ) -> Vec<Result<ChangedLogin, ConfigError>> {
         let mut changes = Vec::new();
         for (prefix, Entry { name, unresolved }) in &self.entries {
             let current = match prefix {
                 None => layers.given.get(JAAS_CONFIG),
-                Some(prefix) if prefix.split('.').next() == skipped => continue,
                 Some(prefix) => layers.per_listener.get(&(prefix.clone(), JAAS_CONFIG)),
+            };
+            let is_fixed = prefix
+                .as_ref()
+                .is_some_and(|prefix| prefix.split('.').next() == controller);
+            let unusable = |reason| ConfigError::Unresolved {
+                name: name.clone(),
+                origin: unresolved.origin.clone(),
+                reason,
             };
             match self.providers.resolve(&unresolved.text) {
                 Ok(value) if current.is_none_or(|current| current.text == value) => {}
+                Ok(_) if is_fixed => changes.push(Err(unusable(FIXED_LOGIN.to_owned()))),
                 Ok(value) => changes.push(Ok(ChangedLogin {
                     name: name.clone(),
                     value: value.into(),
                 })),
-                Err(reason) => changes.push(Err(ConfigError::Unresolved {
-                    name: name.clone(),
-                    origin: unresolved.origin.clone(),
-                    reason,
-                })),
+                Err(reason) => changes.push(Err(unusable(reason))),
             }
         }
         changes
