@@ -53,7 +53,8 @@ pub(super) fn run(options: &AddNodeOptions, now_seconds: i64) -> Result<Report, 
     let own_folder = folder.join(NODES).join(node.host.as_str());
     folder::check_absent(&own_folder)?;
     let target = prometheus::target(&node.host, settings.http_port());
-    if !node.is_voter {
+    // A voter's id can be lower than a retired one, so it starts no record.
+    if recorded_id.map_or(!node.is_voter, |recorded| recorded < node.id) {
         folder.replace(&highest_id::file(node.id))?;
     }
     folder.add(&target)?;
