@@ -63,6 +63,7 @@ BAD = [
     ({**LOGINS, "config": {"authorizer.class.name": ""}}, "set acls.enabled"),
     ({**LOGINS, "acls": {"enabled": "false"}}, "/acls/enabled"),
     ({**LOGINS, "acls": {"enabled": False}, "config": {"authorizer.class.name": AUTHORIZER}}, "set either"),
+    ({"acls": {"enabled": True}, "tls": {**TLS, "clientAuth": "required", "clientTrustSecret": "tls"}}, "would count as a node"),
     ({"acls": {"enabled": True}}, "acls.enabled needs tls.enabled"),
     ({"replay": {"replicas": 1}}, "replay brokers need logins"),
     ({"replay": {"replicas": 1, "allowAnonymous": True, "config": {"listeners": "a"}}}, "must not contain listeners"),

@@ -96,6 +96,9 @@ strandline/checked-scale-down-from: {{ $previous | quote }}
 {{- if and (kindIs "bool" $acls) $hasOwnAuthorizer }}
   {{- fail "set either acls.enabled or authorizer.class.name in config" }}
 {{- end }}
+{{- if and $acls $values.tls.clientTrustSecret (eq $values.tls.clientTrustSecret $values.tls.existingSecret) }}
+  {{- fail "with acls.enabled, tls.clientTrustSecret needs another authority than the nodes', or each client's certificate would count as a node" }}
+{{- end }}
 {{- if and $acls (not $values.tls.enabled) }}
   {{- fail "acls.enabled needs tls.enabled, because only their certificate tells the nodes from the clients" }}
 {{- end }}
