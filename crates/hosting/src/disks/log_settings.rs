@@ -9,6 +9,8 @@ use strandline_types::{TopicName, size_or_zero};
 
 /// With this, a log that has many segments adds only six per hour.
 const CROWDED_SEGMENT_MS: i64 = 600_000;
+/// By default, local retention looks at an active segment only this often.
+const RETENTION_CHECK_MS: i64 = 300_000;
 
 /// Returns a topic's settings on this node.
 pub fn topic_config(image: &Image, name: &TopicName, config: &BrokerConfig) -> TopicConfig {
@@ -54,10 +56,12 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
 /// A longer segment must not keep its records on the disk or in the bucket for much longer.
 fn crowded_segment_ms(topic: &TopicConfig) -> i64 {
     let span_ms = MergeLimits::span_ms(topic.segment_ms, topic.retention().ms);
-    let longest_ms = span_ms.min(CROWDED_SEGMENT_MS);
+    let longest_ms = span_ms
+        .min(CROWDED_SEGMENT_MS)
+        .min(topic.max_compaction_lag_ms);
     match topic.local_retention_ms {
         ..0 => longest_ms,
-        local_ms => longest_ms.min(local_ms),
+        local_ms => longest_ms.min(local_ms.max(RETENTION_CHECK_MS)),
     }
 }
 

@@ -58,14 +58,14 @@ pub fn is_segment_due(
         && (is_disk_full
             || is_past_copy_lag(settings, untiered, now_ms)
                 && (!has_time(settings, untiered, now_ms)
-                    || gains_by_upload(settings, untiered)
+                    || gains_by_upload(settings, untiered, now_ms)
                         && !is_rolled_by_age(settings, untiered, now_ms)))
 }
 
 /// Returns `true` if `segment.ms` asks for an upload.
 pub(super) fn is_asked_by_age(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
     (untiered.is_sealed || untiered.is_roll_deferred)
-        && gains_by_upload(settings, untiered)
+        && gains_by_upload(settings, untiered, now_ms)
         && is_rolled_by_age(settings, untiered, now_ms)
         && is_past_copy_lag(settings, untiered, now_ms)
         && !(1..=PROMPT_DELAY_MS).contains(&settings.max_delay_ms)
@@ -73,8 +73,11 @@ pub(super) fn is_asked_by_age(settings: &Settings, untiered: &Untiered, now_ms: 
 
 /// Compaction sees only uploaded records, and an object expires only as a whole. Without an upload
 /// delay, nothing else ends a quiet partition's wait.
-fn gains_by_upload(settings: &Settings, untiered: &Untiered) -> bool {
-    settings.is_compacted || untiered.span_ms > settings.span_ms || settings.max_delay_ms <= 0
+fn gains_by_upload(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
+    settings.is_compacted
+        || untiered.span_ms > settings.span_ms
+        || settings.max_delay_ms <= 0
+        || is_past_retention(settings, untiered, now_ms)
 }
 
 /// Returns `true` if the records are old enough for `segment.ms` to have rolled their segment.
@@ -123,17 +126,27 @@ fn has_time(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
         && untiered.span_ms <= settings.longest_span_ms();
     let is_costly =
         settings.is_cheap && bytes.saturating_mul(waited_ms.unsigned_abs()) >= ROLL_BYTE_MS;
-    // An active segment with old timestamps also stays until the next check of the retention.
+    // An active segment also stays until the next check of the retention.
+    let must_leave_disk = waited_ms >= settings.retention_check_interval_ms
+        && is_past_retention(settings, untiered, now_ms);
+    has_room && !is_costly && !must_leave_disk
+}
+
+/// Returns `true` if only the missing upload keeps the first segment on the disk.
+fn is_past_retention(settings: &Settings, untiered: &Untiered, now_ms: i64) -> bool {
+    let first_append_ms = untiered.first_append_ms.unwrap_or(now_ms);
+    let waited_ms = now_ms.saturating_sub(first_append_ms).max(0);
+    let bytes = untiered.first_bytes.saturating_add(untiered.newer_bytes);
+    // Old timestamps count only from the next check of the retention.
     let age_ms = match waited_ms >= settings.retention_check_interval_ms {
         true => waited_ms.max(now_ms.saturating_sub(untiered.largest_timestamp)),
         false => waited_ms,
     };
     let is_past = |retention_ms: i64| (0..=age_ms).contains(&retention_ms);
-    let must_leave_disk = settings.is_deleting && is_past(settings.retention_ms)
+    settings.is_deleting && is_past(settings.retention_ms)
         || is_past(settings.local_retention_ms) && bytes >= settings.min_expired_bytes
         || u64::try_from(settings.local_retention_bytes)
-            .is_ok_and(|limit| untiered.newer_bytes >= limit);
-    has_room && !is_costly && !must_leave_disk
+            .is_ok_and(|limit| untiered.newer_bytes >= limit)
 }
 
 /// Chooses the segments of an upload's object. `segments` starts with the one that has its first offset.

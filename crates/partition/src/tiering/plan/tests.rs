@@ -147,6 +147,12 @@ fn only_an_upload_that_nothing_but_segment_ms_asks_for_needs_a_grant() {
         demand(&mut state);
         assert_eq!(work(&state), [upload_to(20, false)]);
     }
+    let mut cold = state.clone();
+    cold.settings.is_compacted = false;
+    cold.settings.local_retention_ms = 0;
+    assert!(work(&cold).is_empty() && wants_grant(&cold, NOW));
+    cold.settings.retention_check_interval_ms = 101;
+    assert_eq!(work(&cold), [upload_to(20, false)]);
     state.progress.grants.give(true);
     assert!(!wants_grant(&state, NOW));
     for is_roll_deferred in [false, true] {
