@@ -55,6 +55,9 @@ async fn high_watermark(world: &World) -> i64 {
 async fn acks_1_waits_for_the_write_and_acks_all_for_the_commit() {
     let world = world_of(SETUP).await;
     let here = world.broker().node_id;
+    world
+        .set_config(TOPIC_CONFIG, TOPICS[PLAIN], "min.insync.replicas", 1)
+        .await;
     write(&world, PLAIN, 1).await;
     let image = world.broker().metadata.image();
     let image = replicate(&world, &image, vec![here, OTHER]).await;
@@ -77,9 +80,6 @@ async fn acks_1_waits_for_the_write_and_acks_all_for_the_commit() {
 async fn acks_all_is_rejected_below_min_isr() {
     let world = world_of(SETUP).await;
     let here = world.broker().node_id;
-    world
-        .set_config(TOPIC_CONFIG, TOPICS[PLAIN], "min.insync.replicas", 2)
-        .await;
     // With only one replica, the effective minimum is 1.
     write(&world, PLAIN, 1).await;
     let partition = world.partition(PLAIN);
