@@ -90,7 +90,7 @@ fn credentials_are_changed_per_user_and_survive_a_kill() {
 fn the_metadata_version_stays_within_its_range_and_never_decreases() {
     let broker = Broker::start(&[]);
     for version in versions("UpdateFeatures") {
-        for (level, code) in [(4, 0), (99, 95), (1, 95), (0, 95)] {
+        for (level, code) in [(5, 0), (99, 95), (1, 95), (0, 95)] {
             let update = m::update_features_request::FeatureUpdateKey::default()
                 .with_feature(text("strandline.metadata.version"))
                 .with_max_version_level(level);

@@ -37,7 +37,7 @@ impl ConfigValidator for Validator {
         for (name, value) in overrides {
             let is_good = match name.as_str() {
                 "number" => value.parse::<i64>().is_ok_and(|number| number >= 0),
-                "list" | "fixed" | "unclean.leader.election.enable" => true,
+                "list" | "fixed" | "min.insync.replicas" | "unclean.leader.election.enable" => true,
                 _ => false,
             };
             if !is_good {
