@@ -342,7 +342,7 @@ def test_late_topics_are_listed_only_with_describe(secured):
 
 @pytest.mark.parametrize("secured", ["current"], indirect=True)
 def test_fragile_topics_need_no_right_on_the_cluster(secured):
-    expected = {"Ok": {"blocked_by_a_stop": [], "lacking_replicas": [], "acknowledging_one_copy": [], "with_lowered_minimum": []}}
+    expected = {"Ok": {"acknowledging_one_copy": [], "blocked_by_a_stop": [], "lacking_replicas": [], "with_lowered_minimum": []}}
     assert command("list_fragile_topics").send(secured.alice) == command_response(expected)
 
 
