@@ -26,16 +26,13 @@ def test_a_group_reads_added_partitions_of_every_leader(operate):
         return [it["offset"] for it in commands.result(f"groups describe {group}")["partitions"] if it["offset"] is not None]
 
     assert (offsets("billing"), offsets("later")) == ([0, 1, 1, 1], [0])
-    site.stop(3)
     with contextlib.closing(Consumer({"bootstrap.servers": site.bootstrap, "group.id": "billing"})) as consumer:
         consumer.assign([TopicPartition("orders", index) for index in range(4)])
         values = []
 
-        def has_read(count):
+        def has_read_all():
             values.extend(it.value() for it in consumer.consume(3, 0.2))
-            return len(values) >= count
+            return len(values) >= 3
 
-        eventually(lambda: has_read(2), "the records of the partitions with a leader")
-        site.start(3)
-        eventually(lambda: has_read(3), "a record of each added partition")
+        eventually(has_read_all, "a record of each added partition")
     assert values == [b"kept"] * 3

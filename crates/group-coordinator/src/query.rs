@@ -70,8 +70,8 @@ impl FetchedOffset {
         }
     }
 
-    /// Creates the result for a partition whose offset is not known yet, as during a commit (G-56).
-    pub fn unstable(partition: i32) -> Self {
+    /// Creates the result for a partition with a pending commit (G-56).
+    pub(crate) fn unstable(partition: i32) -> Self {
         Self {
             error: Some(GroupError::UnstableOffsetCommit),
             ..Self::new(partition, None)

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use strandline_group_coordinator::{FetchedOffset, FetchedTopic, GroupError, OffsetFetchQuery};
+use strandline_group_coordinator::{FetchedTopic, GroupError, OffsetFetchQuery};
 
 use crate::broker::Broker;
 use crate::observability::scrape::lag::log_start_offsets;
@@ -45,25 +45,9 @@ pub(super) async fn resolve(
     let until = broker.clock.after(WAIT);
     while !ask_leaders(broker, topics).await && must_be_exact {
         if broker.clock.instant() >= until {
-            return refuse_starts(query, topics);
+            return Err(NOT_KNOWN_YET);
         }
         broker.clock.sleep(RETRY_PAUSE).await;
-    }
-    Ok(())
-}
-
-/// Lets the client ask again for the remaining starts. If it knows an error for single partitions, it
-/// gets the other offsets, and can read those partitions in the meantime.
-fn refuse_starts(
-    query: &OffsetFetchQuery,
-    topics: &mut [&mut FetchedTopic],
-) -> Result<(), GroupError> {
-    if !query.require_stable {
-        return Err(NOT_KNOWN_YET);
-    }
-    let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-    for fetched in partitions.filter(|fetched| fetched.is_start) {
-        *fetched = FetchedOffset::unstable(fetched.partition);
     }
     Ok(())
 }
