@@ -49,7 +49,7 @@ KNOWN = {
     r"^settings: config\.providers: described: \.ReadOnly": "references in dynamic settings are not resolved",
     r"^settings: \S+(throttled\.rate|dirs\.io\.max\.bytes\.per\.second|offload\.enable): described: .*Kafka \[None\]":
         "Kafka describes these only while they are set",
-    r"^settings: ssl\.(key|trust)store\.(location|type): per broker: \.ErrorCode: Strandline \[0\]": "a tool may write back the current value (D-42)",
+    r"^settings: (ssl\.(key|trust)store\.(location|type)|min\.insync\.replicas): per broker: \.ErrorCode: Strandline \[0\]": "a tool may write back the current value (D-42)",
 }
 # Kafka cannot remove a voter that `controller.quorum.voters` names. Strandline can.
 KAFKAS_EXCEPTIONS = {"removeRaftVoter": "UnsupportedVersionException"}
