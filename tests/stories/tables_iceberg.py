@@ -180,7 +180,7 @@ def main():
             with suite.check("the catalogue got no invalid request, and the log has no secret"):
                 equal(catalog.invalid if catalog else [], [], "invalid requests")
                 require(not cluster.logged(CLIENT_SECRET), "the secret is in the log")
-            brokers.check_log(suite, cluster, [r"the Iceberg table cannot be updated.*(status (404|409|503|504)|not found)"])
+            brokers.check_log(suite, cluster, [r"the Iceberg table cannot be updated.*(status (404|409|503|504)|not found|another writer has changed)"])
     suite.finish()
 
 

@@ -116,7 +116,9 @@ def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
         site.cut()
     damaged = set()
     for topic, place in places.items():
-        [path] = eventually(lambda topic=topic: site.objects_with(b"<%s>" % topic.encode()), "the export")
+        # A cut during the writes leaves a smaller object, until its deletion.
+        marker = b"<%s>" % topic.encode()
+        [path] = eventually(lambda marker=marker: len(found := site.objects_with(marker)) == 1 and found, "one object")
         flip(path, place) if place else path.write_bytes(path.read_bytes()[:-1])
         damaged.add(path)
     site.create("busy", CLEANED)

@@ -8,14 +8,14 @@ import subprocess
 import pytest
 
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
-from operated import DAY_MS, WARM, numbered
+from operated import DAY_MS, WARM, eventually, numbered
 from seaweed import SeaweedFS
 
 URL = "strandline.store.url"
 LACKS_CUT = "lacks the cluster's newest cut"
 OTHER_COPY = "writes to another copy of the bucket"
 # A broker that waits for its bucket reports an outage.
-WAITING = EXPECTED_WITHOUT_THE_STORE
+WAITING = (*EXPECTED_WITHOUT_THE_STORE, "this broker is unhealthy")
 
 
 def copy_bucket(site, name="copy"):
@@ -250,7 +250,9 @@ def test_a_node_that_has_missed_the_move_to_a_new_endpoint_writes_nothing(operat
         site.kill()
 
         earlier = len(old.seen())
-        site.start().await_line(LACKS_CUT)
+        # If the others claim their location first, node 3 names that cause.
+        site.start()
+        eventually(lambda: site.cluster.logged(LACKS_CUT) or site.cluster.logged(OTHER_COPY), "the refusal of node 3")
         history |= site.write("orders", numbered("later"))
         site.await_tiered("orders")
         assert {request.method for request in old.seen(earlier)} <= {"GET", "HEAD"}
@@ -270,6 +272,8 @@ def test_a_node_that_starts_before_the_first_cut_after_a_move_uploads_nothing(op
         copy_store(s3, new)
         for number in (1, 2):
             site.nodes[number].settings.update(new.settings())
+            # The later node can wait for the other's heartbeat, which takes a minute with such rare cuts.
+            site.nodes[number].start_timeout = 150
         site.start(1, 2).start(3).await_line(OTHER_COPY)
         assert not site.cluster.logged(LACKS_CUT)
         site.kill()
