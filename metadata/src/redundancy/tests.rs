@@ -4,7 +4,7 @@ use super::*;
 use crate::controller::features::{FeatureUpdate, gate, update};
 use crate::controller::topics::NewTopic;
 use crate::record::{FeatureLevelRecord, SupportedFeature, UndoWindow};
-use crate::tests::fixtures::{apply, brokers, new_topic, register, with_topic};
+use crate::tests::fixtures::{CLUSTER, apply, new_topic, register, with_topic};
 
 fn topic(name: &str, replicas: i16, minimum: Option<&str>) -> NewTopic {
     let configs = minimum.map(|value| (MIN_IN_SYNC.to_owned(), Some(value.to_owned())));
@@ -52,7 +52,8 @@ fn upgraded_cluster() -> Image {
         level: TWO_COPIES_LEVEL - 1,
     });
     let others = [level, deleted("deleted", 2), deleted("deleted-three", 3)];
-    let image = apply(&brokers(0), &Vec::from_iter(registrations.chain(others)));
+    let records = Vec::from_iter(registrations.chain(others));
+    let image = apply(&Image::empty(CLUSTER), &records);
     let topics = [
         topic("lowered", 2, Some("1")),
         topic("strict", 2, Some("2")),
