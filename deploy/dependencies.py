@@ -18,6 +18,8 @@ TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"]
 LICENCE_FILE = re.compile(r"(?i)((un)?licen[cs]e|copying|copyright|notice)(?!.*\.rs$)")
 # The binary contains no code from these directories of a crate. Some have other licences, such as the GPL of lz4's programs.
 NOT_LINKED = {".github", "contrib", "examples", "programs", "tests"}
+# These crates leave out the licence file of their repository.
+MISSING_LICENCES = dict.fromkeys(("base64-simd", "vsimd"), ROOT / "deploy/licences/simd.txt")
 HEAD = """\
 # Dependencies
 
@@ -73,6 +75,8 @@ def licences(target):
     users = {apache: ["the Rust standard library"]}
     for name, version, licence in crates([target], "--offline"):
         files = licence_files(name, version)
+        if not files and name in MISSING_LICENCES:
+            files = {"LICENSE of its repository": MISSING_LICENCES[name]}
         for path, file in files.items():
             users.setdefault(file.read_text(encoding="utf-8", errors="replace").strip("\n"), []).append(f"{name} {version} ({path})")
         if not files:

@@ -1,6 +1,7 @@
 //! Dispatches each request to the handler of its API.
 
 mod admin;
+pub(crate) mod below_floor;
 mod calls;
 mod cluster;
 mod context;
@@ -21,8 +22,9 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
-use strandline_node::call::adapter::{Incoming, Raw};
-use strandline_node::call::{Refusal, unavailable};
+use strandline_node::call::form::{self, Incoming};
+use strandline_node::call::old_forms::OldForm;
+use strandline_node::call::{Raw, Refusal, unavailable};
 use strandline_wire::messages as m;
 use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
@@ -221,12 +223,17 @@ async fn start(
     macro_rules! serve {
         ($($arguments:tt)*) => { pending!(context, decode_request(&context.header, body)?, $($arguments)*) };
     }
-    // These requests may carry a call instead.
+    // These requests may carry a call in a form of release 0.6.0 instead.
     macro_rules! carrier {
-        ($type:ident, $($arguments:tt)*) => {{
-            let mut request: m::$type = decode_request(&context.header, body)?;
-            match Incoming::take::<m::$type>(&mut request.unknown_tagged_fields) {
-                Some(incoming) => calls::start::<m::$type>(context, incoming),
+        ($type:ident, $($arguments:tt)*) => {
+            carrier!($type = decode_request(&context.header, body)?, $($arguments)*)
+        };
+        ($type:ident = $request:expr, $($arguments:tt)*) => {{
+            let mut request: m::$type = $request;
+            match OldForm::take::<m::$type>(&mut request.unknown_tagged_fields) {
+                Some((form, incoming)) => {
+                    calls::start(context, incoming, move |result| form.response::<m::$type>(result))
+                }
                 None => pending!(context, request, $($arguments)*),
             }
         }};
@@ -303,7 +310,13 @@ async fn start(
             ListPartitionReassignmentsRequest,
             list_partition_reassignments::handle
         ),
-        Api::DescribeLogDirs => carrier!(DescribeLogDirsRequest, describe_log_dirs::handle),
+        Api::DescribeLogDirs => {
+            let mut request = decode_request(&context.header, body)?;
+            match Incoming::take(&mut request) {
+                Some(incoming) => calls::start(context, incoming, form::response),
+                None => carrier!(DescribeLogDirsRequest = request, describe_log_dirs::handle),
+            }
+        }
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
         Api::FindCoordinator => serve!(find_coordinator::handle),
         Api::JoinGroup => serve!(join_group::handle),

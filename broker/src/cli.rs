@@ -12,8 +12,10 @@ use std::process::ExitCode;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
 use strandline_commands::exit::{EXIT_FAILURE, EXIT_USAGE, format_error, print_error, usage_error};
-use strandline_commands::settings::{Choice, ServerArgs, load, load_for_bucket};
-use strandline_config::LogLineFormat;
+use strandline_commands::settings::{
+    NodeSettings, ServerArgs, load, load_for_bucket, older_cluster_refusal,
+};
+use strandline_config::{Loaded, LogLineFormat};
 use strandline_replay::{FIXED_SETTINGS, ReplayOptions};
 use strandline_telemetry::LineFormat;
 
@@ -125,8 +127,8 @@ pub fn run() -> ExitCode {
                 .settings
                 .set
                 .extend(FIXED_SETTINGS.map(str::to_owned));
-            let choice = load_for_bucket(&command.settings, &command.from);
-            run_node(choice, |choice| replay(&choice, command))
+            let settings = load_for_bucket(&command.settings, &command.from);
+            run_node(settings, |settings| replay(settings.loaded, command))
         }
         Command::Completion { shell } => manuals::print_completion(definition(), shell),
         Command::ManPages { directory } => manuals::write_man_pages(definition(), &directory),
@@ -179,14 +181,14 @@ fn parse_command(words: Vec<OsString>) -> Result<Command, clap::Error> {
 }
 
 fn run_node(
-    choice: Result<Choice, Vec<String>>,
-    serve: impl FnOnce(Choice) -> Result<ExitCode, ServerError>,
+    settings: Result<NodeSettings, Vec<String>>,
+    serve: impl FnOnce(NodeSettings) -> Result<ExitCode, ServerError>,
 ) -> ExitCode {
-    let choice = match choice {
-        Ok(choice) => choice,
+    let settings = match settings {
+        Ok(settings) => settings,
         Err(lines) => return usage_error(&lines),
     };
-    let loaded = choice.loaded();
+    let loaded = &settings.loaded;
     let format = match loaded.config.strandline.log_format {
         LogLineFormat::Human => LineFormat::Human,
         LogLineFormat::Json => LineFormat::Json,
@@ -196,7 +198,7 @@ fn run_node(
         print_error(&e.to_string());
         return ExitCode::from(EXIT_USAGE);
     }
-    match serve(choice) {
+    match serve(settings) {
         Ok(code) => code,
         Err(e) => {
             // With JSON logs, report the cause as a log line unless logging is off.
@@ -210,44 +212,34 @@ fn run_node(
     }
 }
 
-/// Runs the node with the meaning of the settings that its cluster has.
-fn serve(choice: Choice) -> Result<ExitCode, ServerError> {
-    let mut next = choice.legacy_if(server::is_in_older_cluster);
-    loop {
-        let choice = match next {
-            Ok(choice) => choice,
-            Err(lines) => return Ok(usage_error(&lines)),
-        };
-        for warning in &choice.loaded().warnings {
-            tracing::warn!("{warning}");
-        }
-        for objection in choice.objections() {
-            tracing::warn!("this empty node will stop if its cluster is new: {objection}");
-        }
-        match server::run(choice.loaded().config.clone()) {
-            Err(ServerError::OtherSemantics) => {
-                tracing::info!(
-                    "reading the settings again, with the cluster's strandline.settings.version"
-                );
-                next = choice.switch();
-            }
-            result => return result.map(|()| ExitCode::SUCCESS),
-        }
+fn serve(settings: NodeSettings) -> Result<ExitCode, ServerError> {
+    let Loaded { config, warnings } = settings.loaded;
+    let refusal = older_cluster_refusal(&config);
+    let older_config = settings.older_config.as_ref();
+    if older_config.is_some_and(server::is_in_older_cluster) {
+        return Ok(usage_error(&refusal));
+    }
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    match server::run(config) {
+        Err(ServerError::OlderCluster) => Ok(usage_error(&refusal)),
+        result => result.map(|()| ExitCode::SUCCESS),
     }
 }
 
-fn replay(choice: &Choice, command: ReplayCommand) -> Result<ExitCode, ServerError> {
-    let config = &choice.loaded().config;
+fn replay(loaded: Loaded, command: ReplayCommand) -> Result<ExitCode, ServerError> {
+    let Loaded { config, warnings } = loaded;
     let rules = command.acls.as_deref();
-    let options = match ReplayOptions::new(config, command.cluster, rules, command.allow_anonymous)
+    let options = match ReplayOptions::new(&config, command.cluster, rules, command.allow_anonymous)
     {
         Ok(options) => options,
         Err(error) => return Ok(usage_error(&[error.to_string()])),
     };
-    for warning in &choice.loaded().warnings {
+    for warning in warnings {
         tracing::warn!("{warning}");
     }
-    server::run_replay(config.clone(), options).map(|()| ExitCode::SUCCESS)
+    server::run_replay(config, options).map(|()| ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

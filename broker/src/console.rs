@@ -14,8 +14,7 @@ use strandline_console::{
 use strandline_env::Shutdown;
 use strandline_metadata::{Image, Requester};
 use strandline_net::ClientConnection;
-use strandline_node::call::adapter::{Raw, UserRequest};
-use strandline_node::call::{Call, Refusal, unavailable};
+use strandline_node::call::{Call, Raw, Refusal, UserRequest, unavailable};
 use strandline_security::{SaslContext, Topics};
 use strandline_types::{AclOperation, BrokerId, Operations, Resource, ResourceType};
 use strandline_zones::{ParcelTotals, TrafficTotals};
@@ -87,7 +86,11 @@ impl Backend for BrokerBackend {
         caller: &'a Caller,
         frame: Bytes,
     ) -> BoxFuture<'a, Result<Bytes, Refusal>> {
-        let call = Delegate(UserRequest(caller.principal.clone(), caller.peer, frame));
+        let call = Delegate(UserRequest {
+            principal: caller.principal.clone(),
+            peer: caller.peer,
+            frame,
+        });
         match id == self.broker.node_id {
             true => Box::pin(async { Ok(self.broker.execute_as(call).await?.0) }),
             false => Box::pin(self.call(id, call)),

@@ -24,13 +24,13 @@ use crate::cluster::peers::Peers;
 
 strandline_node::calls! {
     /// Makes the exporter execute an operator's command.
-    pub(crate) ExecuteImport(Box<Command>) -> Report, Peer "import" "command";
+    pub(crate) ExecuteImport(Box<Command>) -> Report, "exporter_import";
     /// Applies the newest metadata and this share of the rate limit. Without one, it also returns the source's last ACLs.
-    pub(crate) ImportProgress(Option<u64>) -> Progress, Peer "import" "progress";
+    pub(crate) ImportProgress(Option<u64>) -> Progress, "import_progress";
     /// Compares the copies of these topics with the source.
-    pub(crate) CheckImport(Vec<TopicId>) -> Vec<String>, Peer "import" "check";
+    pub(crate) CheckImport(Vec<TopicId>) -> Vec<String>, "import_check";
     /// Commits copied offsets for groups that the broker coordinates.
-    pub(crate) CommitImported(Vec<GroupOffsets>) -> Commits, Peer "import" "commit";
+    pub(crate) CommitImported(Vec<GroupOffsets>) -> Commits, "import_commit";
 }
 
 /// A commit waits this long for a coordinator that is being elected or loaded.

@@ -7,6 +7,7 @@ mod damaged_logs;
 mod disk_cache;
 pub(crate) mod error;
 mod first_start;
+mod floor;
 mod formation;
 mod hanging_disks;
 pub(crate) mod housekeeping;
@@ -347,9 +348,7 @@ async fn bind_to(
         address: address.to_string(),
         source,
     };
-    let listener = strandline_net::bind(address, config.semantics)
-        .await
-        .map_err(fault)?;
+    let listener = strandline_net::bind(address, config).await.map_err(fault)?;
     let bound = listener.local_addr().map_err(fault)?;
     Ok((listener, bound))
 }
@@ -364,7 +363,7 @@ async fn bind_controller(config: &BrokerConfig) -> Result<Option<TcpListener>, S
 async fn bind(config: &BrokerConfig) -> Result<Vec<BoundListener>, ServerError> {
     let mut out = Vec::new();
     for listener in &config.listeners {
-        let bound = BoundListener::bind(listener, config.semantics).await;
+        let bound = BoundListener::bind(listener, config).await;
         out.push(bound.map_err(|source| ServerError::Listen {
             address: listener.address.to_string(),
             source,

@@ -232,11 +232,10 @@ groups:
   - name: strandline-clients
     rules:
       - alert: StrandlineProduceLatency
-        # Replication through the bucket is slow by design. Release 0.5.0 has only the histogram of all requests.
+        # Replication through the bucket is slow by design.
         expr: >-
           histogram_quantile(0.95,
             sum by (job, namespace, instance, le) (rate(strandline_direct_produce_duration_seconds_bucket{job="strandline"}[5m]))
-            or sum by (job, namespace, instance, le) (rate(strandline_request_duration_seconds_bucket{job="strandline",api="Produce"}[5m]))
           ) > 0.1
         for: 5m
         labels: {severity: warning}

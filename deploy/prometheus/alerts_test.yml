@@ -266,12 +266,12 @@ tests:
   - name: "ProduceLatency: waiting fetches do not count"
     interval: 1m
     input_series:
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="0.1"}', values: 0+90x9}
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="0.5"}', values: 0+100x9}
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="+Inf"}', values: 0+100x9}
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="0.1"}', values: 0+99x9}
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="0.5"}', values: 0+100x9}
-      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="+Inf"}', values: 0+100x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="a",le="0.1"}', values: 0+90x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="a",le="0.5"}', values: 0+100x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="a",le="+Inf"}', values: 0+100x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="b",le="0.1"}', values: 0+99x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="b",le="0.5"}', values: 0+100x9}
+      - {series: 'strandline_direct_produce_duration_seconds_bucket{job="strandline",instance="b",le="+Inf"}', values: 0+100x9}
       - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="0.1"}', values: 0x9}
       - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="0.5"}', values: 0+100x9}
       - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="+Inf"}', values: 0+100x9}

@@ -19,7 +19,7 @@ fuzz_target!(|data: &[u8]| {
         strandline_env::text::read(data),
     );
     let _ = JavaKeyStore::parse(data, "").map(|store| store.identity_pem("hunter2"));
-    let Ok(text) = strandline_env::text::read_or_latin1(data) else {
+    let Ok(text) = strandline_env::text::read_lossy(data) else {
         return;
     };
     strandline_commands::testing::parse_files(&text);

@@ -36,7 +36,7 @@ impl Authorizer {
     /// The setting that a broker registers if it has an authorizer.
     pub const SETTING: &str = "authorizer.class.name";
 
-    /// Returns `true` if the broker has registered an authorizer. None has below feature level 3.
+    /// Returns `true` if the broker has registered an authorizer.
     pub fn is_on(broker: &BrokerImage) -> bool {
         broker
             .defaults

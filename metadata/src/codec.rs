@@ -152,18 +152,14 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
-        let (head, tail) = self
-            .rest
-            .split_at_checked(count)
-            .ok_or(DecodeError::Truncated)?;
-        self.rest = tail;
-        Ok(head)
+        self.rest.split_off(..count).ok_or(DecodeError::Truncated)
     }
 
     pub(crate) fn u8(&mut self) -> Result<u8, DecodeError> {
-        let (&first, tail) = self.rest.split_first().ok_or(DecodeError::Truncated)?;
-        self.rest = tail;
-        Ok(first)
+        self.rest
+            .split_off_first()
+            .copied()
+            .ok_or(DecodeError::Truncated)
     }
 
     pub(crate) fn bool(&mut self) -> Result<bool, DecodeError> {

@@ -16,6 +16,7 @@ use strandline_types::{BrokerId, TopicId};
 
 use crate::directory::privacy::Opener;
 use crate::directory::properties::{PROPERTIES, check_cluster_id, parse_properties, write};
+use crate::directory::settings_marker::{Reading, stored_reading};
 use crate::error::OpenError;
 
 pub(crate) use raft_id::RaftId;
@@ -30,7 +31,9 @@ pub(crate) struct Directory {
     directory_id: String,
     raft_id: Mutex<RaftId>,
     lock: Arc<File>,
-    has_kafka_settings: bool,
+    reading: Mutex<Reading>,
+    /// Whether the node's settings would mean something else in a cluster with the older reading.
+    refuses_older_cluster: bool,
 }
 
 impl Directory {
@@ -75,7 +78,8 @@ impl Directory {
             directory_id: directory_id.unwrap_or_else(new_id),
             raft_id: Mutex::new(raft_id),
             lock: Arc::new(lock),
-            has_kafka_settings: false,
+            reading: Mutex::new(Reading::Current),
+            refuses_older_cluster: false,
         };
         match (cluster_id, wanted) {
             (Some(id), _) => {
@@ -87,14 +91,35 @@ impl Directory {
         Ok(directory)
     }
 
-    /// Sets how this node reads its settings, and marks a directory that has no metadata yet.
-    pub(crate) fn with_settings(mut self, has_kafka_settings: bool) -> Result<Self, OpenError> {
-        if unused::has_no_metadata(&self.path) {
-            settings_marker::set_settings_marker(&self.path, has_kafka_settings)
-                .map_err(OpenError::io("write to", &self.path))?;
+    /// Loads the cluster's reading of the settings. An empty node assumes a new cluster.
+    pub(crate) fn with_reading(mut self, refuses_older_cluster: bool) -> Result<Self, OpenError> {
+        self.refuses_older_cluster = refuses_older_cluster;
+        match stored_reading(&self.path).map_err(OpenError::io("read", &self.path))? {
+            Some(stored) => *self.reading.get_mut() = stored,
+            None => self.store_reading(Reading::Current)?,
         }
-        self.has_kafka_settings = has_kafka_settings;
         Ok(self)
+    }
+
+    /// Stores the reading that the cluster has shown. Fails if the node must not run in that cluster.
+    pub(crate) async fn adopt_reading(self: &Arc<Self>, reading: Reading) -> Result<(), OpenError> {
+        if self.reading() != reading {
+            let directory = Arc::clone(self);
+            let stored = tokio::task::spawn_blocking(move || directory.store_reading(reading));
+            stored.await.map_err(OpenError::raft)??;
+        }
+        match reading {
+            Reading::Older if self.refuses_older_cluster => Err(OpenError::OlderCluster),
+            Reading::Older | Reading::Current => Ok(()),
+        }
+    }
+
+    /// Writes or removes the marker. Blocks.
+    pub(crate) fn store_reading(&self, reading: Reading) -> Result<(), OpenError> {
+        settings_marker::store(&self.path, reading)
+            .map_err(OpenError::io("write to", &self.path))?;
+        *self.reading.lock() = reading;
+        Ok(())
     }
 
     /// Closes the directory to all but this user, which must be the node's. Blocks.
@@ -102,8 +127,8 @@ impl Directory {
         privacy::close(&self.path, Opener::Node)
     }
 
-    pub(crate) fn has_kafka_settings(&self) -> bool {
-        self.has_kafka_settings
+    pub(crate) fn reading(&self) -> Reading {
+        *self.reading.lock()
     }
 
     /// Returns `true` if `dir` is known to belong to no cluster. Creates no files.

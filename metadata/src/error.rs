@@ -150,9 +150,9 @@ pub enum OpenError {
     /// The [`FormationGate`](crate::FormationGate) has ended the start.
     #[error("no new cluster was formed")]
     NotFormed,
-    /// The empty node has not joined its cluster, and must read its settings in the other way.
-    #[error("the cluster has another strandline.settings.version")]
-    OtherSettingsVersion,
+    /// The cluster has the older reading of the settings, which the node's options refuse.
+    #[error("the node's settings have another meaning in this cluster")]
+    OlderCluster,
     /// The empty node has not joined its cluster, because it would ignore the ACLs.
     #[error("the cluster enforces ACLs, and this node has no authorizer")]
     NoAuthorizer,

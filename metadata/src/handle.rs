@@ -1,5 +1,7 @@
 //! The `Metadata` handle, through which the broker reads the image and sends controller requests.
 
+mod features;
+pub(crate) mod floor;
 mod health;
 mod history;
 mod links;
@@ -18,7 +20,6 @@ use crate::controller::acls::AclFilter;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
 use crate::controller::export::NextHeartbeat;
-use crate::controller::features::FeatureUpdate;
 use crate::controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
 use crate::controller::quotas::AlterQuotas;
@@ -39,8 +40,9 @@ use crate::record::Listener;
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CatchUp, CreateAcls,
     CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
-    RaiseLeaderEpochs, ReportLogEnds, UpdateFeatures, UpdateListeners, UseBucket,
+    RaiseLeaderEpochs, ReportLogEnds, UpdateListeners, UseBucket,
 };
+use crate::retired;
 
 /// A handle to the cluster metadata. Clones share the same state.
 #[derive(Debug, Clone)]
@@ -80,7 +82,7 @@ impl Metadata {
         options: MetadataOptions,
         cluster: Option<ClusterOptions>,
     ) -> Result<Self, OpenError> {
-        let is_kafkas = options.has_kafka_settings();
+        let refuses_older_cluster = options.refuses_older_cluster;
         let dir = options.dir;
         let node_id = options.node_id;
         let cluster_id = options.cluster_id;
@@ -88,7 +90,7 @@ impl Metadata {
             let directory = Directory::open(&dir, node_id, cluster_id)?;
             // The next attempt reports a failure.
             let _ = directory.make_private();
-            directory.with_settings(is_kafkas)
+            directory.with_reading(refuses_older_cluster)
         };
         let directory = tokio::task::spawn_blocking(open)
             .await
@@ -122,7 +124,12 @@ impl Metadata {
             member,
             eraser: Arc::new(eraser),
         };
-        if let Err(error) = metadata.bootstrap(options.bootstrap_features).await {
+        let started = async {
+            metadata.bootstrap(options.bootstrap_features).await?;
+            let reading = retired::reading(&metadata.image());
+            metadata.directory.adopt_reading(reading).await
+        };
+        if let Err(error) = started.await {
             metadata.shutdown().await;
             return Err(error);
         }
@@ -436,19 +443,6 @@ impl Metadata {
         &self,
         request: AlterQuotas,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.member.submit(request).await
-    }
-
-    /// Finalizes feature levels atomically (D-61).
-    pub async fn update_features(
-        &self,
-        updates: Vec<FeatureUpdate>,
-        validate_only: bool,
-    ) -> Result<(), RequestError> {
-        let request = UpdateFeatures {
-            updates,
-            validate_only,
-        };
         self.member.submit(request).await
     }
 

@@ -95,6 +95,11 @@ impl Image {
         }
     }
 
+    /// Returns `true` if no node has chosen the cluster's first feature levels yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.features().is_empty() && self.cluster().brokers().next().is_none()
+    }
+
     /// Returns the cluster id, which never changes.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
@@ -127,7 +132,7 @@ impl Image {
         self.bucket.as_deref()
     }
 
-    /// Returns the newest heartbeat and cut in the bucket. Both are unknown below `HEARTBEAT_LEVEL`.
+    /// Returns the newest heartbeat and cut in the bucket. An upgraded cluster learns both with its next heartbeat.
     pub fn export(&self) -> ExportRecord {
         self.export
     }
@@ -188,7 +193,7 @@ impl Image {
         &self.undo
     }
 
-    /// Returns `None` until an import at level 3 has copied ACLs.
+    /// Returns `None` until an import has listed the ACLs that it copies.
     pub fn copied_acls(&self) -> Option<&CopiedAcls> {
         self.copied_acls.as_deref()
     }

@@ -10,6 +10,7 @@ mod controller;
 mod delta;
 mod directory;
 mod error;
+pub mod floor;
 mod format;
 mod handle;
 mod image;
@@ -27,6 +28,7 @@ mod record;
 mod recover;
 pub mod redundancy;
 mod requests;
+pub mod retired;
 #[cfg(feature = "testing")]
 pub mod testing;
 #[cfg(test)]
@@ -56,21 +58,20 @@ pub use controller::topics::{
 pub use controller::undo::{CutMetadata, Growth, SaferSettings, Undo, is_copy_of};
 pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
-pub use directory::settings_marker::{SETTINGS_MARKER, has_settings_marker, set_settings_marker};
-pub use directory::unused::{clear_unused, has_no_metadata};
+pub use directory::settings_marker::{Reading, stored_reading};
+pub use directory::unused::{SETTINGS_MARKER, clear_unused, has_no_metadata};
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::{format, read as formatted_credentials};
-pub use handle::Metadata;
+pub use handle::{Metadata, floor::WaitingBroker};
 pub use image::{
     AclsImage, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image,
     PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
-pub use image::{AppliedQuota, QuotaValues, QuotasImage};
-pub use image::{RetentionHold, RewindHistory, UndoImage};
+pub use image::{AppliedQuota, QuotaValues, QuotasImage, RetentionHold, RewindHistory, UndoImage};
 pub use invariants::check as check_invariants;
 pub use links::{BrokenLink, LinkTest};
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
-pub use quorum::has_legacy_quorum;
+pub use quorum::has_older_quorum;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
@@ -78,22 +79,21 @@ pub use rebuild::{
 };
 pub use record::{BalanceRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord};
 pub use record::{
-    BrokerDefaultsRecord, BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord,
-    REWIND_LEVEL, RetentionHoldRecord, UndoKey, UndoWindow,
+    BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
+    RetentionHoldRecord, UndoKey, UndoWindow,
 };
 pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SETTINGS_VERSION,
-    SHARE_VERSION, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SHARE_VERSION,
+    SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
-pub use record::{ExportRecord, HEARTBEAT_LEVEL, KnownCut};
+pub use record::{ExportRecord, KnownCut, TornCommits, TornRecord};
 pub use record::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use record::{OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
-pub use record::{TORN_LEVEL, TornCommits, TornRecord};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured, is_private};
 pub use strandline_replication::Reassignment;

@@ -96,6 +96,16 @@ impl Member {
         }
     }
 
+    /// Returns `true` if this node leads a quorum in which no voter has an older release.
+    pub(crate) fn may_raise_level(&self) -> bool {
+        match self {
+            Self::Voter(quorum) => {
+                self.is_controller() && (quorum.node.may_stand() || quorum.node.votes_alone())
+            }
+            Self::Observer(_) => false,
+        }
+    }
+
     pub(crate) fn unclean_elections(&self) -> u64 {
         match self {
             Self::Voter(quorum) => quorum.unclean_elections.load(Ordering::Relaxed),

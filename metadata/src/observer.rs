@@ -70,8 +70,10 @@ impl Observer {
         shutdown: &Shutdown,
     ) -> Result<Arc<Self>, OpenError> {
         let (cluster_id, status) = find_cluster(&peers, &voters).await;
-        if status.contradicts(directory.has_kafka_settings()) && has_no_metadata(directory.path()) {
-            return Err(OpenError::OtherSettingsVersion);
+        if let Some(reading) = status.reading()
+            && has_no_metadata(directory.path())
+        {
+            directory.adopt_reading(reading).await?;
         }
         let own = directory.node_id();
         let directory = Arc::clone(directory);

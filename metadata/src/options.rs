@@ -11,7 +11,6 @@ use strandline_types::{BrokerId, VoterAddress};
 use tokio::net::TcpListener;
 
 use crate::controller::ConfigValidator;
-use crate::record::SETTINGS_VERSION;
 
 /// Decides whether voters with empty directories may form a new cluster, or join one.
 pub trait FormationGate: Send + Sync + std::fmt::Debug {
@@ -22,9 +21,6 @@ pub trait FormationGate: Send + Sync + std::fmt::Debug {
 
     /// Returns the listed voters that had left the quorum of a lost cluster. Called repeatedly.
     fn removed_voters(&self) -> BoxFuture<'_, Vec<VoterAddress>>;
-
-    /// Called repeatedly on every voter while all voters are empty. `false` ends the start.
-    fn may_stay(&self) -> BoxFuture<'_, bool>;
 
     /// Returns `true` if this node must not join a cluster that enforces ACLs.
     fn lacks_authorizer(&self) -> bool;
@@ -53,9 +49,10 @@ pub struct MetadataOptions {
     pub cluster_id: Option<String>,
     /// Checks configs before they are committed.
     pub validator: Arc<dyn ConfigValidator>,
-    /// Features that a new cluster finalizes, with their levels. An empty node joins only a cluster
-    /// with the same level of [`SETTINGS_VERSION`].
+    /// Features that a new cluster finalizes, with their levels.
     pub bootstrap_features: Vec<(String, i16)>,
+    /// Whether the node must stay out of a cluster with [`Reading::Older`](crate::Reading::Older).
+    pub refuses_older_cluster: bool,
     /// How long a request waits to be committed.
     pub request_timeout: Duration,
     /// Number of log entries between snapshots.
@@ -76,17 +73,12 @@ impl MetadataOptions {
             cluster_id: None,
             validator,
             bootstrap_features: Vec::new(),
+            refuses_older_cluster: false,
             request_timeout: Duration::from_secs(30),
             snapshot_entries: 5000,
             clock: Clock::system(),
             gate: None,
         }
-    }
-
-    pub(crate) fn has_kafka_settings(&self) -> bool {
-        self.bootstrap_features
-            .iter()
-            .any(|(name, level)| name == SETTINGS_VERSION && *level > 0)
     }
 }
 

@@ -11,6 +11,7 @@
 mod background_tasks;
 mod brokers;
 pub(crate) mod calls;
+mod candidacy;
 mod duplicate_ids;
 mod formation;
 mod joiner;
@@ -36,6 +37,7 @@ use tokio::sync::Mutex;
 use crate::controller::ConfigValidator;
 use crate::controller::partitions::{Election, lacks_reports};
 use crate::error::RequestError;
+use crate::floor;
 use crate::peers::{Peers, ping};
 use crate::quorum::messages::{Call, decode_json, encode, encode_response};
 use crate::quorum::sessions::Sessions;
@@ -45,7 +47,7 @@ use crate::requests::{Answer, AnyReply, AnyRequest, CatchUp, ElectLeaders, Reque
 
 pub(crate) use calls::fetch_status;
 pub(crate) use options::StartOptions;
-pub use start::has_legacy_quorum;
+pub use start::has_older_quorum;
 pub(crate) use start::{open_alone, open_cluster};
 
 /// Backoff before retrying a request that the leader did not handle.
@@ -254,7 +256,8 @@ impl Quorum {
                 return Err(RequestError::NotController);
             };
             let image = quorum.node.image();
-            let result = match request.decide(&image, &*quorum.validator) {
+            let decision = request.decide(&image, &*quorum.validator);
+            let result = match floor::gate(&image, decision) {
                 Ok((records, reply)) if !records.is_empty() => {
                     let is_unclean =
                         |r: &&Record| matches!(r, Record::PartitionChange(c) if c.is_unclean);

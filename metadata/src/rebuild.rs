@@ -11,7 +11,8 @@ use crate::error::OpenError;
 use crate::image::Image;
 use crate::invariants;
 use crate::raft;
-use crate::record::{self, Record, SETTINGS_VERSION};
+use crate::record::{self, Record};
+use crate::retired;
 
 /// This file is in the metadata directory until a rebuild has written all directories of the node.
 pub const REBUILD_MARKER: &str = "rebuild-in-progress";
@@ -56,6 +57,6 @@ pub async fn create_from_image(
     // A node with a broken image could never write a snapshot.
     invariants::check(image).map_err(OpenError::raft)?;
     let directory = Directory::open(dir, node_id, Some(image.cluster_id().to_owned()))?;
-    let directory = directory.with_settings(image.features().level(SETTINGS_VERSION) > 0)?;
+    directory.store_reading(retired::reading(image))?;
     raft::begin_with(dir, image, offset, directory.raft_id().id).await
 }

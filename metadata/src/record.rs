@@ -32,34 +32,18 @@ pub use history::{
 pub use import::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
-pub use rewind::{TORN_LEVEL, TornCommits, TornRecord};
+pub use rewind::{TornCommits, TornRecord};
 pub use scram::{OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
 
 /// The feature that says which record types the controller may write. A node that is too old for
 /// the finalized level cannot read the metadata.
 pub const METADATA_VERSION: &str = "strandline.metadata.version";
 
-/// The feature that says how the nodes read their settings. At level 1, Kafka's settings have Kafka's
-/// meaning. The level never changes, because it decides where the nodes' directories are.
-pub const SETTINGS_VERSION: &str = "strandline.settings.version";
-
 /// Level 1 enables share groups (KIP-932) and their settings. Level 2 adds dead-letter queues.
 pub const SHARE_VERSION: &str = "share.version";
 
 /// The highest level of [`METADATA_VERSION`] that this release can read.
 pub const LATEST_METADATA_VERSION: i16 = 5;
-
-/// The level of [`METADATA_VERSION`] from which the cluster agrees on its retention, and can undo.
-pub const HISTORY_LEVEL: i16 = 2;
-
-/// The level of [`METADATA_VERSION`] from which partitions rewind as a whole, and cuts have version 2.
-pub const REWIND_LEVEL: i16 = 3;
-
-/// The level of [`METADATA_VERSION`] from which the metadata knows the newest heartbeat and cut in the bucket.
-pub const HEARTBEAT_LEVEL: i16 = 4;
-
-/// The level of [`METADATA_VERSION`] from which a partition remembers the replicas that it lacks.
-pub(crate) const INTENT_LEVEL: i16 = 4;
 
 /// An advertised listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

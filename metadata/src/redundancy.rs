@@ -4,9 +4,7 @@
 use strandline_types::{BrokerId, TopicId, TopicName};
 
 use crate::image::{Image, PartitionImage, TopicImage};
-use crate::record::{
-    ConfigRecord, ConfigResource, INTENT_LEVEL, KeptTopicRecord, METADATA_VERSION, Record,
-};
+use crate::record::{ConfigRecord, ConfigResource, KeptTopicRecord, METADATA_VERSION, Record};
 
 /// The name of the setting.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -117,18 +115,16 @@ pub fn lacking_replicas(image: &Image) -> impl Iterator<Item = &TopicName> {
         .map(|topic| topic.name())
 }
 
-/// Returns the record for a partition that gets `actual` replicas instead of the `intended` ones, if the
-/// feature level allows it. It must follow the record that assigns them.
+/// Returns the record for a partition that gets `actual` replicas instead of the `intended` ones.
+/// It must follow the record that assigns them.
 pub fn record_of_lack(
-    image: &Image,
     topic_id: TopicId,
     index: i32,
     actual: usize,
     intended: usize,
 ) -> Option<Record> {
-    let may_record = image.features().level(METADATA_VERSION) >= INTENT_LEVEL;
     let count = i16::try_from(intended).unwrap_or(i16::MAX);
-    (may_record && actual < intended).then_some(Record::IntendedReplicas(topic_id, index, count))
+    (actual < intended).then_some(Record::IntendedReplicas(topic_id, index, count))
 }
 
 #[cfg(test)]

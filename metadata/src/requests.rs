@@ -28,10 +28,11 @@ use crate::controller::topics::{
 use crate::controller::undo::{self, Undo};
 use crate::controller::{ConfigValidator, Decision, drains, scram, throttles};
 use crate::error::RequestError;
+use crate::floor;
 use crate::image::Image;
 use crate::record::{
     BrokerDefaultsRecord, BrokerHealthRecord, BrokerRetentionRecord, BucketRecord,
-    FeatureLevelRecord, Listener, METADATA_VERSION, Record, UserScramCredentialRecord,
+    FeatureLevelRecord, Listener, Record, UserScramCredentialRecord,
 };
 
 /// A request to the controller.
@@ -409,8 +410,7 @@ pub(crate) fn bootstrap(
     features: &[(String, i16)],
     credentials: &[UserScramCredentialRecord],
 ) -> Decision<()> {
-    let is_new = image.features().is_empty() && image.cluster().brokers().next().is_none();
-    let features = if is_new { features } else { &[] };
+    let features = if image.is_new() { features } else { &[] };
     let record = |(name, level): &(String, i16)| {
         Record::FeatureLevel(FeatureLevelRecord {
             name: name.clone(),
@@ -418,12 +418,8 @@ pub(crate) fn bootstrap(
         })
     };
     let mut records: Vec<_> = features.iter().map(record).collect();
-    let level = cluster::draft(image, &records)?
-        .features()
-        .level(METADATA_VERSION);
-    if image.scram().is_empty() {
-        let initial = credentials.iter().cloned().map(Record::UserScramCredential);
-        records.extend(initial.filter(|record| record.required_level() <= level));
+    if image.scram().is_empty() && !floor::is_below(image) {
+        records.extend(credentials.iter().cloned().map(Record::UserScramCredential));
     }
     Ok((records, ()))
 }

@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
-    CreateTopics, Metadata, MetadataOptions, NewTopic, ReplicaRules, RequestError,
+    CreateTopics, METADATA_VERSION, Metadata, MetadataOptions, NewTopic, OpenError, Reading,
+    ReplicaRules, RequestError, stored_reading,
 };
 use strandline_types::{BrokerId, VoterAddress};
 use tokio::net::TcpListener;
@@ -87,7 +88,7 @@ impl Cluster {
             voters: Vec::new(),
             reserved: BTreeMap::new(),
             brokers: std::net::TcpListener::bind("127.0.0.1:0").unwrap(),
-            features: Vec::new(),
+            features: vec![(METADATA_VERSION.to_owned(), 4)],
         };
         for id in 1..=3 {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -595,7 +596,7 @@ async fn await_erasure(dir: &std::path::Path, text: &str) {
 async fn former_credentials_leave_all_nodes_even_those_that_were_down() {
     use std::os::unix::fs::PermissionsExt as _;
 
-    use strandline_metadata::{ChangeImport, ImportRecord, METADATA_VERSION, SourceAccess};
+    use strandline_metadata::{ChangeImport, ImportRecord, SourceAccess};
 
     let start = |password: &str| {
         let import = ImportRecord {
@@ -605,7 +606,6 @@ async fn former_credentials_leave_all_nodes_even_those_that_were_down() {
         ChangeImport::Start(Box::new(import), Vec::new())
     };
     let mut cluster = Cluster::new();
-    cluster.features = vec![(METADATA_VERSION.to_owned(), 4)];
     let mut nodes = cluster.start_all().await;
     let first = nodes[&1].metadata.clone();
     first.change_import(start("first-password")).await.unwrap();
@@ -653,5 +653,118 @@ async fn former_credentials_leave_all_nodes_even_those_that_were_down() {
     for (_, node) in nodes {
         assert!(node.metadata.image().import().is_none());
         node.stop().await;
+    }
+}
+
+// U-4
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_cluster_is_led_once_all_voters_run_and_raised_once_all_brokers_support_the_floor() {
+    use strandline_metadata::{SupportedFeature, WaitingBroker, floor};
+
+    let mut cluster = Cluster::new();
+    cluster.features = vec![(METADATA_VERSION.to_owned(), 3)];
+    let nodes = cluster.start_all().await;
+    for id in [1, 2] {
+        let epoch = cluster.try_register(&nodes[&1].metadata, id).await.unwrap();
+        let stopped = nodes[&1].metadata.begin_stop(BrokerId(id), epoch);
+        stopped.await.unwrap();
+    }
+    cluster.register(&nodes[&1].metadata, 3).await;
+    let refusal = create(&nodes[&1].metadata, "t").await.unwrap_err();
+    assert!(refusal.to_string().contains("needs metadata level 4"));
+    nodes[&1]
+        .metadata
+        .unregister_broker(BrokerId(3))
+        .await
+        .unwrap();
+    for node in nodes.values() {
+        node.metadata.catch_up().await.unwrap();
+    }
+    for node in nodes.into_values() {
+        node.stop().await;
+    }
+
+    // Two of three voters elect within two seconds at any other level.
+    let mut first = cluster.start(1);
+    let second = cluster.start(2);
+    let elected = tokio::time::timeout(Duration::from_secs(4), &mut first).await;
+    assert!(
+        elected.is_err(),
+        "the absent voter may have an older release"
+    );
+    let third = cluster.start(3);
+    let mut nodes = Vec::new();
+    for start in [first, second, third] {
+        nodes.push(start.await.unwrap());
+    }
+
+    let wait = |node: &Node, broker: Option<i32>| {
+        let metadata = node.metadata.clone();
+        let own = broker.map(|id| WaitingBroker {
+            id: BrokerId(id),
+            features: vec![SupportedFeature {
+                name: METADATA_VERSION.to_owned(),
+                min: 0,
+                max: 5,
+            }],
+            is_standalone: false,
+        });
+        tokio::spawn(async move { metadata.reach_floor(own.as_ref()).await })
+    };
+    let mut waits: Vec<_> = nodes.iter().map(|node| wait(node, None)).collect();
+    waits.push(wait(&nodes[0], Some(1)));
+    let mut images = nodes[0].metadata.subscribe();
+    let registered = images.wait_for(|image| floor::older_brokers(image) == [BrokerId(2)]);
+    assert!(floor::is_below(&registered.await.unwrap()));
+    waits.push(wait(&nodes[1], Some(2)));
+    for wait in waits {
+        wait.await.unwrap().unwrap();
+    }
+    assert_eq!(
+        nodes[2].metadata.image().features().level(METADATA_VERSION),
+        4
+    );
+    for node in nodes {
+        node.stop().await;
+    }
+}
+
+// U-1: release 0.6.0 reads the marker, and an empty node asks the voters.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_node_learns_the_older_reading_until_level_5() {
+    let mut cluster = Cluster::new();
+    let mut nodes = cluster.start_all().await;
+    nodes.remove(&3).unwrap().stop().await;
+    std::fs::remove_dir_all(cluster.dir(3)).unwrap();
+    // Node 3 is a voter, and node 4 an observer.
+    for id in [3, 4] {
+        let mut options = cluster.options(id);
+        options.refuses_older_cluster = true;
+        let tasks = Tasks::new();
+        let shutdown = Shutdown::new();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let peers = cluster.cluster_options(Some(listener), &tasks, &shutdown);
+        let refused = Metadata::open_in_cluster(options, peers).await;
+        assert!(matches!(refused, Err(OpenError::OlderCluster)));
+        assert_eq!(stored_reading(&cluster.dir(id)).unwrap(), None);
+        shutdown.cancel();
+        tasks.wait().await;
+        nodes.insert(id, cluster.start(id).await.unwrap());
+    }
+    for id in nodes.keys() {
+        let stored = stored_reading(&cluster.dir(*id)).unwrap();
+        assert_eq!(stored, Some(Reading::Older), "node {id}");
+    }
+    let raise = strandline_metadata::FeatureUpdate {
+        name: METADATA_VERSION.to_owned(),
+        level: 5,
+        allow_downgrade: false,
+    };
+    let raised = nodes[&4].metadata.update_features(vec![raise], false);
+    raised.await.unwrap();
+    for (id, node) in &nodes {
+        node.metadata.follow_reading().await.unwrap();
+        let stored = stored_reading(&cluster.dir(*id)).unwrap();
+        assert_eq!(stored, Some(Reading::Current), "node {id}");
     }
 }

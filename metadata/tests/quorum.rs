@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use strandline_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage, CreateTopics,
-    Listener, Metadata, MetadataOptions, NewTopic, OpenError, ReplicaRules, RequestError,
+    Listener, METADATA_VERSION, Metadata, MetadataOptions, NewTopic, OpenError, ReplicaRules,
+    RequestError,
 };
 use strandline_types::{BrokerId, SecurityProtocol};
 use uuid::Uuid;
@@ -55,7 +56,7 @@ impl ConfigValidator for Validator {
 
 fn options(dir: &Path) -> MetadataOptions {
     let mut options = MetadataOptions::new(dir.to_path_buf(), BrokerId(1), Arc::new(Validator));
-    options.bootstrap_features = vec![("metadata.version".to_owned(), 20)];
+    options.bootstrap_features = vec![(METADATA_VERSION.to_owned(), 4)];
     options
 }
 
@@ -72,7 +73,7 @@ fn broker() -> BrokerRegistration {
         rack: None,
         log_dirs: vec![Uuid::new_v4()],
         features: vec![strandline_metadata::SupportedFeature {
-            name: "metadata.version".to_owned(),
+            name: METADATA_VERSION.to_owned(),
             min: 1,
             max: 30,
         }],
@@ -120,7 +121,7 @@ async fn restart_keeps_the_metadata_and_bumps_leader_epochs() {
     let metadata = Metadata::open(options(dir.path())).await.unwrap();
     assert_eq!(metadata.cluster_id(), cluster_id);
     let image = metadata.image();
-    assert_eq!(image.features().level("metadata.version"), 20);
+    assert_eq!(image.features().level(METADATA_VERSION), 4);
     assert_eq!(image.topics().by_name("a"), before.topics().by_name("a"));
     assert_eq!(image.configs().topic("a"), before.configs().topic("a"));
     assert_eq!(image.cluster(), before.cluster());

@@ -21,6 +21,11 @@ ROOT = Path(__file__).resolve().parents[2]
 TOOLS = Path(os.environ.get("STRANDLINE_TOOLS", ROOT / ".tools"))
 # A port that was handed out may not be bound yet, or its broker may be restarting.
 RECENT_PORTS = collections.deque(maxlen=2_000)
+# No program that a test or benchmark starts may get the machine's identity in AWS. The port is closed.
+NO_AWS_IDENTITY = dict.fromkeys(["AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_ENDPOINT_URL_STS"], "http://127.0.0.1:9")
+os.environ.update(NO_AWS_IDENTITY)
+os.environ.pop("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", None)
+os.environ.pop("AWS_CONTAINER_CREDENTIALS_FULL_URI", None)
 
 
 def cpu_seconds(pid):

@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from broker import NO_AWS_IDENTITY
 from checks import require
 
 SCRIPTS = Path(__file__).parent / "machine"
@@ -18,7 +19,7 @@ class Machine:
     def __init__(self, name: str, network: str, directory: Path, shared: Sequence[Path], is_node: bool) -> None:
         """`network` names a network namespace. A node also gets a PID namespace, so that `close` ends all its processes."""
         self.name = name
-        self.environment = dict(ENVIRONMENT)
+        self.environment = ENVIRONMENT | NO_AWS_IDENTITY
         self._commands: list[subprocess.Popen[str]] = []
         directory.mkdir()
         processes = ["--pid", "--fork", "--kill-child"] if is_node else []

@@ -214,17 +214,9 @@ class Operated:
         with wire.Connection(address or self.bootstrap, timeout=LIMIT_S) as connection:
             return messages.call(connection, api, version, request)
 
-    def set_level(self, feature: str, level: int) -> None:
-        """Raises or lowers `strandline.<feature>.version`."""
-        update = {"Feature": f"strandline.{feature}.version", "MaxVersionLevel": level, "UpgradeType": 2 if level == 0 else 1}
-        response = self.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
-        require(not response["ErrorCode"], str(response))
-
     def without_arrival_grace(self) -> Self:
-        """Lets old records expire as soon as they arrive, as in an upgraded cluster. The undo window stays."""
-        update = {"Feature": "strandline.defaults.version", "MaxVersionLevel": 2, "UpgradeType": 2}
-        response = self.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
-        require(not response["ErrorCode"], str(response))
+        """Lets old records expire as soon as they arrive. Open undo windows stay, but no further one opens."""
+        self.alter(None, {"strandline.undo.window.ms": 0})
         return self
 
     def cluster_id(self) -> str:

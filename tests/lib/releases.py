@@ -11,11 +11,7 @@ from broker import ROOT
 from checks import equal
 from cluster import Cluster, Node
 
-LAST_RELEASE = "0.5.0"
-LEVEL_2_RELEASE = "0.4.0"
-"""The release whose highest `strandline.metadata.version` is 2."""
-LOWER_LEVELS_RELEASE = "0.3.3"
-"""The oldest release from which a cluster upgrades directly. It lacks share groups and the levels of defaults."""
+LAST_RELEASE = "0.6.0"
 
 
 def commit_of(version: str) -> str:
@@ -40,21 +36,14 @@ def build_release(version: str) -> str:
 
 
 @functools.cache
+def release(version: str) -> str:
+    """Returns `strandline-VERSION` in the folder that STRANDLINE_RELEASES names, or builds that release."""
+    folder = os.environ.get("STRANDLINE_RELEASES")
+    return os.path.abspath(f"{folder}/strandline-{version}") if folder else build_release(version)
+
+
 def last_release() -> str:
-    """Returns the binary that STRANDLINE_OLD_BIN names, or builds one."""
-    return os.path.abspath(os.environ.get("STRANDLINE_OLD_BIN") or build_release(LAST_RELEASE))
-
-
-@functools.cache
-def level_2_release() -> str:
-    """Returns the binary that STRANDLINE_LEVEL_2_BIN names, or builds one."""
-    return os.path.abspath(os.environ.get("STRANDLINE_LEVEL_2_BIN") or build_release(LEVEL_2_RELEASE))
-
-
-@functools.cache
-def lower_levels_release() -> str:
-    """Returns the binary that STRANDLINE_LOWER_LEVELS_BIN names, or builds one."""
-    return os.path.abspath(os.environ.get("STRANDLINE_LOWER_LEVELS_BIN") or build_release(LOWER_LEVELS_RELEASE))
+    return release(LAST_RELEASE)
 
 
 def restart_with(cluster: Cluster, number: int, program: str) -> None:

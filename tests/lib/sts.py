@@ -5,7 +5,7 @@ import http.server
 import tempfile
 import threading
 from pathlib import Path
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qs
 
 from certificates import replace
 from s3_server import S3Server
@@ -19,8 +19,8 @@ KEYS = """<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><C
 
 class _Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        query = parse_qs(urlsplit(self.path).query)
-        is_valid = (query.get("RoleArn"), query.get("WebIdentityToken")) == ([ROLE], [TOKEN])
+        form = parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())
+        is_valid = (form.get("RoleArn"), form.get("WebIdentityToken")) == ([ROLE], [TOKEN])
         body = (KEYS.format(**S3Server.environment()) if is_valid else "<Error><Code>InvalidIdentityToken</Code></Error>").encode()
         self.send_response(200 if is_valid else 400)
         self.send_header("Content-Length", str(len(body)))

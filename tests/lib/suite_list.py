@@ -126,7 +126,6 @@ SUITES = [
     Suite("bad-input-start", "stories/bad_input_start.py", 400, OURS, repeats=True),
     Suite("tier-edges", "stories/tier_edges.py", 300, OURS),
     Suite("corruption", "stories/corruption.py", 400, OURS),
-    Suite("upgrade", "stories/upgrade.py", 3600, OWN_BROKERS, long=True),
     Suite(
         "compare-security",
         "stories/compare_security.py",

@@ -154,7 +154,8 @@ def bad_input(check, stack):
         equal(lost.bucket / index.read_text().strip(), lost.chain("tiered"), "the partition's prefix")
     with check("a client cannot ask for a step of a cut"), wire.Connection(old.bootstrap, LIMIT_S) as connection:
         step = b'{"attempt":1,"step":"begin"}'
-        response = connection.ask(35, 4, b"\1\1" + wire.uvarint(21360) + wire.uvarint(len(step)) + step).data
+        name = wire.uvarint(21400) + b"\x0bexport_step"
+        response = connection.ask(35, 4, b"\1\2" + name + wire.uvarint(21401) + wire.uvarint(len(step)) + step).data
         require(b"not a registered broker" in response, response)
     with check("a rebuild of a live cluster is refused"):
         says(rebuild(lost.node()), 1, "the cluster is still alive")

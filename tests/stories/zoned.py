@@ -24,7 +24,7 @@ from s3_server import S3Server
 PATH, COMPRESSION = "strandline.replication.path", "strandline.replication.compression.enable"
 # The manual's advice. librdkafka has no idempotence by default.
 TUNED = {"linger_ms": 100, "batch_size": 262_144, "enable_idempotence": False}
-# A cluster of release 0.4.0 has these.
+# Without compression, and without reads from followers.
 OLD_DEFAULTS = {COMPRESSION: "false", "replica.selector.class": ""}
 LATENCY_S = 0.05
 SOCKET = re.compile(r"(\S+:\d+)\s+(\S+:\d+)\s+users:.*?pid=(\d+).*\n(.*)")

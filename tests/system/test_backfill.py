@@ -32,7 +32,7 @@ def test_a_backfill_is_named_and_survives_until_the_retention_is_raised(operate)
     assert {topic: site.read(topic) for topic in written} == written
 
 
-def test_an_upgraded_cluster_expires_a_backfill_at_once_and_names_it(operate):
+def test_a_cluster_without_an_undo_window_expires_a_backfill_at_once_and_names_it(operate):
     site = operate(1).start().without_arrival_grace()
     site.create("orders", COLD)
     site.write("orders", numbered("old"), MONTH_MS)

@@ -1,4 +1,4 @@
-"""Every call of commands and brokers, in the bytes of release 0.4.0: its permission, its audit lines and its metric."""
+"""Every call of commands and brokers, in its bytes and in those of release 0.6.0: its permission, audit lines and metric."""
 
 import json
 import re
@@ -37,6 +37,7 @@ COMMAND, BALANCER, EXPORT, PEER, HEALTH, CONSOLE, CALLER, FAILURE, SHARE, LETTER
     21390,
     21391,
 )
+NAME, CONTENT, REFUSAL = 21400, 21401, 21402
 ID = "00000000-0000-0000-0000-000000000001"
 NO_BROKER = "the sender is not a registered broker"
 DENIED = "the principal is not authorized for this operation"
@@ -67,6 +68,11 @@ class Row(NamedTuple):
         response = connection.ask(key, version, body + tagged(self.fields))
         return bytes(response.data[response.at :])
 
+    def is_denied(self, response):
+        if NAME in self.fields:
+            return bool(re.fullmatch(rb'\0\0\0\0\0\x1f\x01\x01\x9a\xa7\x01.\{"denied":".+"\}', response, re.DOTALL))
+        return response == self.denial()
+
     def denial(self):
         if self.api == LOG_DIRS:
             return b"\0\0\0\0\0\x1f\x01\0"
@@ -78,6 +84,29 @@ class Row(NamedTuple):
 
 def command_response(result):
     return b"\0\0\0\0\x01" + tagged({COMMAND: result})
+
+
+def call(name, content, acl):
+    return Row(LOG_DIRS, {NAME: name.encode(), CONTENT: content}, acl)
+
+
+def in_one_form(name, row):
+    """Translates a row from a form of release 0.6.0."""
+    if NAME in row.fields:
+        return row
+    tag = min(row.fields)
+    content = row.fields[tag]
+    if CALLER in row.fields:
+        content = len(row.fields[CALLER]).to_bytes(4, "big") + row.fields[CALLER] + content
+    elif tag in (COMMAND, PEER, BALANCER) and isinstance(content, str):
+        content = b""
+    elif tag in (COMMAND, PEER, BALANCER) and content is not None:
+        [(key, content)] = content.items()
+        if (tag, key) == (COMMAND, "import"):
+            name = key
+        elif key == "import":
+            [content] = content.values()
+    return call(name, content, row.acl)._replace(change=row.change)
 
 
 def peer(tag, value):
@@ -101,6 +130,7 @@ REPAIR = {"topic": "t", "partitions": [0], "id": 1} | dict.fromkeys(
     ("has_files", "must_rewrite", "must_recreate", "accepts_loss"), False
 )
 REPAIRED = {"topic": "t"} | dict.fromkeys(("rewrite", "recreate", "accept_loss"), False)
+STATE = {"topic": "t", "partitions": [0]} | dict.fromkeys(("is_spark", "allows_misfits", "lacks_compacted"), False)
 # The invalid pattern ends the command before it connects.
 START = {"servers": "127.0.0.1:1", "access": None, "topics": "(", "exclude": None, "copies_acls": False}
 PROMOTE = {"topics": None, "ends": None, "allows_consumers": False, "is_forced": True}
@@ -122,7 +152,7 @@ BETWEEN_BROKERS = {
     "exporter_purge_cut": peer(PEER, {"purge_cut": 7}),
     "replica_starts": peer(PEER, {"starts": [[ID, 0]]}),
     "only_in_bucket": peer(PEER, {"only_in_bucket": ID}),
-    "compacted_starts": peer(PEER, {"compacted_starts": ID}),
+    "compacted_starts": call("compacted_starts", ID, BROKER),
     "has_table_files": peer(PEER, {"has_table_files": ID}),
     "caller_address": peer(PEER, "caller_address"),
     "identity": peer(PEER, "identity"),
@@ -146,12 +176,9 @@ OF_COMMANDS = {
     "upload_status": (command({"describe_upload": UPLOAD}, "Describe Topic t"), "success"),
     "repair_table": (command({"repair_table": REPAIR}, "Alter Topic t", {"repair_table": REPAIRED}), "success"),
     "repair_table_status": (command({"describe_repair": REPAIR}, "Alter Topic t"), "success"),
-    "current_state": (
-        command({"current_state": {"topic": "t", "partitions": [0], "is_spark": False, "allows_misfits": False}}, "Read Topic t"),
-        "invalid",
-    ),
+    "current_state": (command({"current_state": STATE}, "Read Topic t"), "invalid"),
     "table_cost": (command({"estimate_table": "t"}, "Describe Topic t"), "success"),
-    "lag_cost": (command({"estimate_lag": {"of_topic": "t"}}, "Describe Topic t"), "success"),
+    "lag_cost": (call("lag_cost", {"of_topic": "t"}, "Describe Topic t"), "success"),
     "import_plan": (command({"import": {"plan": START}}), "invalid"),
     "import_start": (
         command({"import": {"start": START}}, change={"import_start": {"source": "127.0.0.1:1", "topics": "(", "acls": False}}),
@@ -182,21 +209,24 @@ OF_THE_UNDO_WINDOW = (
     "view",
     "link_survey",
 )
-AFTER_LAST_RELEASE = ("recall_commits",)
+EVERY_FORM = ["one_form", "current", pytest.param("last_release", marks=[pytest.mark.long, pytest.mark.timeout(3600)])]
 
 
 class Secured:
     """One broker. Alice has no ACLs at first."""
 
-    def __init__(self, site, is_old):
-        [port], self.site, self.node, self.is_old = free_ports(1), site, site.nodes[1], is_old
+    def __init__(self, site, variant):
+        [port], self.site, self.node, self.variant = free_ports(1), site, site.nodes[1], variant
         self.node.settings["listeners"] += f",SASL_PLAINTEXT://127.0.0.1:{port}"
-        self.node.program = last_release() if is_old else None
+        self.node.program = last_release() if variant == "last_release" else None
         site.start().create("t")
         self.alice = access.log_in(f"127.0.0.1:{port}", "alice")
 
     def known(self, rows):
-        return [it for it in rows.items() if not (self.is_old and it[0] in AFTER_LAST_RELEASE)]
+        """Returns the rows in the form under test. Later calls have no form of release 0.6.0."""
+        if self.variant == "one_form":
+            return [(name, in_one_form(name, row)) for name, row in rows.items()]
+        return [(name, row) for name, row in rows.items() if NAME not in row.fields]
 
     def allow_only(self, *acls):
         access.revoke(self.site.bootstrap, "alice")
@@ -220,33 +250,34 @@ class Secured:
         self.expect_count(name, "denied")
         self.expect_line(name, event="denial", api=row.api, operation=operation, resource_type=kind)
         if row.change:
-            target, result = (
-                (None, "denied") if row.api == ALTER_MOVES else ({"command": row.change}, "ClusterAuthorizationFailed")
-            )
+            is_gate = name in ("drain", "undrain", "balance", "balance_cancel")
+            target, result = (None, "denied") if is_gate else ({"command": row.change}, "ClusterAuthorizationFailed")
             self.expect_line(name, event="failed_change", api=row.api, target=target, result=result)
 
 
-@pytest.fixture(params=["current", pytest.param("last_release", marks=[pytest.mark.long, pytest.mark.timeout(3600)])])
+@pytest.fixture
 def secured(request, operate):
-    """The last release confirms that the expected bytes are its own."""
+    """`current` and `last_release` get the forms of release 0.6.0, which confirms that the expected bytes are its own."""
     settings = {
         **access.authorizer("ANONYMOUS"),
         "strandline.audit.log.file": "audit.log",
         "sasl.enabled.mechanisms": "PLAIN",
         "listener.name.sasl_plaintext.plain.sasl.jaas.config": access.jaas(["alice"]),
     }
-    secured = Secured(operate(1, settings), request.param == "last_release")
+    secured = Secured(operate(1, settings), request.param)
     with secured.alice:
         yield secured
 
 
+@pytest.mark.parametrize("secured", EVERY_FORM, indirect=True)
 def test_a_call_between_brokers_needs_cluster_action_and_a_registered_sender(secured):
     secured.allow_only("Alter Cluster")
     for name, row in secured.known(BETWEEN_BROKERS):
-        assert row.send(secured.alice) == row.denial(), name
+        assert row.is_denied(row.send(secured.alice)), name
         secured.expect_denial(name, row)
     secured.allow_only(BROKER)
-    refusals = {PEER: {PEER: {"Err": {"unavailable": NO_BROKER}}}, CONSOLE: {FAILURE: {"unavailable": NO_BROKER}}}
+    unavailable = {"unavailable": NO_BROKER}
+    refusals = {NAME: {REFUSAL: unavailable}, PEER: {PEER: {"Err": unavailable}}, CONSOLE: {FAILURE: unavailable}}
     for name, row in secured.known(BETWEEN_BROKERS):
         tag = min(row.fields)
         assert row.send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged(refusals.get(tag, {tag: {"Err": NO_BROKER}})), name
@@ -268,14 +299,17 @@ def test_an_import_request_cannot_use_the_identity_or_the_files_of_a_broker(secu
         assert b"need an entry" in command({"import": {"plan": start}}).send(secured.alice)
 
 
+@pytest.mark.parametrize("secured", EVERY_FORM, indirect=True)
 def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):
-    for name, (row, _) in secured.known(OF_COMMANDS):
+    rows = secured.known({name: row for name, (row, _) in OF_COMMANDS.items()})
+    for name, row in rows:
         secured.allow_only("Describe Cluster" if "Describe" not in row.acl else "Read Group g", "Alter Topic other")
-        assert row.send(secured.alice) == row.denial(), name
+        assert row.is_denied(row.send(secured.alice)), name
         secured.expect_denial(name, row)
-    for name, (row, result) in secured.known(OF_COMMANDS):
+    for name, row in rows:
+        result = OF_COMMANDS[name][1]
         secured.allow_only(row.acl)
-        assert row.send(secured.alice) != row.denial(), name
+        assert not row.is_denied(row.send(secured.alice)), name
         secured.expect_count(name, result)
         if row.change:
             event = "change" if result == "success" else "failed_change"
@@ -283,6 +317,14 @@ def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):
             secured.expect_line(name, event=event, api=row.api, target={"command": row.change}, result=code)
 
 
+@pytest.mark.parametrize("secured", ["one_form"], indirect=True)
+def test_an_unknown_or_malformed_call_is_refused_and_counted(secured):
+    for name, content in (("invented", b""), ("cut_purge", "seven"), ("cut", None), ("", b"{")):
+        assert call(name, content, "").send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged({REFUSAL: "too_old"})
+    secured.expect_count("unknown", "invalid", 4)
+
+
+@pytest.mark.parametrize("secured", EVERY_FORM[1:], indirect=True)
 def test_replies_keep_their_bytes(secured):
     secured.allow_only("Alter Cluster", "Alter Topic t")
     uploading = {"is_requested": False, "obstacle": None, "partition": 0, "remaining_offsets": 0}
@@ -297,6 +339,7 @@ def test_replies_keep_their_bytes(secured):
     secured.expect_count("unknown", "invalid", 3)
 
 
+@pytest.mark.parametrize("secured", EVERY_FORM[1:], indirect=True)
 def test_the_undo_window_needs_permissions_on_the_topic(secured):
     def ask(value):
         response = command(value).send(secured.alice)
@@ -354,8 +397,9 @@ def test_the_view_counts_hidden_topics_only_with_describe_on_the_cluster(secured
 
 
 def test_every_call_is_documented_and_tested():
-    source = ROOT / "broker/src/api/calls"
-    served = re.findall(r'^    \S+(?: as Local)?: "(\w+)"', (source / "table.rs").read_text(), re.MULTILINE)
-    served += re.findall(r'=> "(import_\w+)"', (source / "commands.rs").read_text())
+    files = [*(ROOT / "broker/src").rglob("*.rs"), ROOT / "crates/node/src/call/commands.rs"]
+    defined = re.findall(r'^    pub\S* .+ -> .+, "(\w+)";$', "".join(file.read_text() for file in files), re.MULTILINE)
+    served = [name for name in defined if name != "import"]
+    served += re.findall(r'=> "(import_\w+)"', (ROOT / "broker/src/api/calls/commands.rs").read_text())
     documented = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/calls.md").read_text(), re.MULTILINE)
     assert sorted(served) == sorted(documented) == sorted([*BETWEEN_BROKERS, *ABOUT_LOGINS, *OF_COMMANDS, *OF_THE_UNDO_WINDOW])

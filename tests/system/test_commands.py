@@ -400,12 +400,15 @@ def a_change_names_its_cluster_and_its_units(site):
 
 
 def windows_text_is_converted_or_named(site):
-    for encoding, cause in (("utf-8", "CRLF"), ("utf-8-sig", "byte order mark"), ("utf-16", "UTF-16"), ("utf-16-be", "UTF-16")):
+    for encoding, cause in (("utf-8", "CRLF"), ("utf-8-sig", "byte order mark"), ("utf-16", "UTF-16")):
         site.run("topics create", encoding)
         site.run("produce --text", encoding, stdin=(exact := "aé\r\nb".encode(encoding)))
         site.run("produce --json", encoding, stdin='{"value":"c"}\r\n'.encode(encoding))
         assert cause in site.warnings(f"produce {encoding}", exact)
         assert site.run("consume", encoding) == "aé\nb\nc\n".encode() + exact + b"\n"
+    unmarked = "aé\r\nb".encode("utf-16-be")
+    assert "save the input as UTF-8" in site.error("produce --text utf-16", stdin=unmarked)
+    assert "UTF-16" in site.warnings("produce utf-16", unmarked)
 
 
 def kcats_file_becomes_a_profile_that_logs_in(site):

@@ -20,12 +20,11 @@ from strandline import Strandline
 ON = {"strandline.console.enable": "true"}
 
 
-def test_a_cluster_of_an_earlier_version_needs_the_setting(operate):
+def test_a_cluster_without_the_automatic_console_needs_the_setting(operate):
     site = operate(1).start()
     node = site.nodes[1]
     assert node.get("/")[0] == 200
-    update = {"Feature": "strandline.console.version", "MaxVersionLevel": 0, "UpgradeType": 2}
-    site.call("UpdateFeatures", 1, {"FeatureUpdates": [update]})
+    site.alter(None, {"strandline.console.auto.enable": "false"})
     eventually(lambda: "strandline.console.enable=true" in node.get("/")[1], "the console to be off")
     assert {node.get(path)[0] for path in ("/", "/assets/app.js", "/api/v1/topics", "/api/v1/openapi.json")} == {404}
     site.edit_files({**ON, "strandline.console.read.only": "true"})
@@ -222,9 +221,9 @@ def test_security_and_records_need_their_acls_and_users_share_the_scans(secured,
 
 
 def test_a_kafka_client_cannot_ask_as_a_broker(broker):
-    # DescribeLogDirs without topics, and with tag 21380.
+    # DescribeLogDirs without topics, and with a call's name and content.
     with wire.Connection(broker.bootstrap) as connection:
-        response = connection.ask(35, 4, b'\x01\x01\x84\xa7\x01\x08"status"')
+        response = connection.ask(35, 4, b'\x01\x02\x98\xa7\x01\x10console_question\x99\xa7\x01\x08"status"')
     assert b"not a registered broker" in bytes(response.data)
 
 

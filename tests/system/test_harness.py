@@ -60,7 +60,7 @@ def stories(tmp_path):
     folder = tmp_path / "tests/stories"
     folder.mkdir(parents=True)
     body = "import os, sys\nprint('FAIL', *sys.argv[1:], 'on', os.environ['STRANDLINE_TEST_BROKER'])\n"
-    for name in ("everyday", "failover", "helm_upgrades", "upgrade", "zoned"):
+    for name in ("everyday", "failover", "helm_upgrades", "streams", "zoned"):
         (folder / f"{name}.py").write_text(body)
     shutil.copy(ROOT / "pytest.ini", tmp_path)
     return folder
@@ -80,10 +80,10 @@ def run_pytest(stories, *arguments):
         ("tests/stories", "failover everyday"),
         ("tests/stories/everyday.py", "everyday"),
         ("tests/stories/everyday.py::everyday-on-cluster", "everyday-on-cluster"),
-        ("tests/stories/upgrade.py tests/stories/helm_upgrades.py", "helm-upgrades upgrade"),
-        ("--long", "upgrade failover everyday everyday-on-cluster"),
+        ("tests/stories/streams.py tests/stories/helm_upgrades.py", "helm-upgrades streams"),
+        ("--long", "streams failover everyday everyday-on-cluster"),
         ("--manual", "helm-upgrades failover everyday"),
-        ("-k upgrade", "upgrade"),
+        ("-k streams", "streams"),
         ("-k helm-upgrades", "helm-upgrades"),
         ("-m manual", "helm-upgrades"),
     ],

@@ -1,12 +1,14 @@
-"""A new cluster reads Kafka's settings as Kafka does. test_mixed_versions.py covers older clusters."""
+"""A node reads Kafka's settings as Kafka does. test_older_defaults.py covers the clusters that used to ignore some."""
 
 import re
+import socket
 import subprocess
 import sys
 
 import pytest
 
 from operated import eventually, numbered
+from sample_cluster import own_network
 
 VOTERS = "controller.quorum.voters"
 
@@ -51,7 +53,7 @@ def test_a_rebuild_keeps_the_bucket_and_the_metadata_in_the_log_directory(operat
     assert site.start().read("cold") == written
 
 
-@pytest.mark.expected_lines("principal.builder.class", "settings that a new cluster refuses")
+@pytest.mark.expected_lines("principal.builder.class")
 def test_no_cluster_forms_with_a_voter_that_would_ignore_a_security_setting(operate):
     site = operate()
     site.nodes[2].settings["principal.builder.class"] = "example.Builder"
@@ -78,3 +80,17 @@ def test_an_empty_host_accepts_ipv4_and_ipv6(operate):
     eventually(lambda: "strandline is ready" in node.log_tail(40), "the start")
     connect = "import socket; [socket.create_connection((host, port)) for host in ('127.0.0.1', '::1') for port in (9092, 9644)]"
     subprocess.run(["nsenter", "--net", f"--target={node.process.pid}", sys.executable, "-c", connect], check=True)
+
+
+def test_ipv6_stays_closed_after_a_restart_if_the_clusters_setting_says_so(operate):
+    with own_network():
+        site = operate(1)
+        node = site.nodes[1]
+        node.settings |= {"listeners": f"PLAINTEXT://:{node.port}", "advertised.listeners": f"PLAINTEXT://{node.bootstrap}"}
+        site.start().alter(None, {"strandline.listeners.ipv6.enable": "false"})
+        socket.create_connection(("::1", node.port)).close()
+        node.restart()
+        assert site.cluster_id()
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(("::1", node.port))
+        site.stop(1)

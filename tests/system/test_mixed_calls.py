@@ -1,4 +1,4 @@
-"""Each call crosses between the last release and this version. STRANDLINE_OLD_BIN names its binary; otherwise the test builds it.
+"""Each call crosses between the last release and this version.
 
 Node 1 is the exporter, and runs one version. Nodes 2 and 3 run the other. Each test runs with both choices.
 """
@@ -126,16 +126,37 @@ def test_a_console_reads_from_the_other_version(mixed):
         mixed.expect_served(leader, "console_request", "console_question")
 
 
-def test_the_traffic_of_the_older_version_is_missing(mixed):
+def test_the_traffic_has_both_versions(mixed):
     site = mixed.start()
-    old = [number for number, program in mixed.programs.items() if program != binary()]
-    api = Api(site.nodes[min(set(site.nodes) - set(old))].http)
-    site.create("on-old", replicas=old[:1])
-    site.write("on-old", numbered("on-old"))
-    eventually(lambda: api("traffic")["current"]["missing_brokers"] == old, "the missing brokers")
-    rates = {each["id"]: each["rates"]["bytes_in_per_second"] for each in api("traffic")["brokers"]}
-    assert [rates[number] for number in old] == [None] * len(old)
-    assert api("topics/on-old")["topic"]["traffic"]["bytes_in_per_second"] is None
+    for asked, leader in ((1, 2), (2, 1)):
+        api, topic = Api(site.nodes[asked].http), f"led-by-{leader}"
+        site.create(topic, replicas=[leader])
+
+        def has_traffic(api=api, topic=topic):
+            site.write(topic, numbered(topic))
+            return api(f"topics/{topic}")["topic"]["traffic"]["bytes_in_per_second"]
+
+        eventually(has_traffic, "the traffic")
+
+
+def test_the_level_decides_the_form_of_a_call(operate):
+    site = Mixed(operate(3, {**SETTINGS, "strandline.audit.log.file": "audit.log"}), binary(), binary()).start()
+    asked = site.nodes[2]
+
+    def carriers():
+        lines = map(json.loads, (asked.dir / "audit.log").read_text().split("\n")[:-1])
+        return [line["api"] for line in lines if line.get("call") == "cut"]
+
+    def run(program, *words):
+        line = [program, *words, "--bootstrap-server", asked.bootstrap]
+        succeeded(subprocess.run(line, env=inherited(), text=True, capture_output=True, timeout=3 * LIMIT_S))
+
+    run(binary(), "cut")
+    run(binary(), "features", "upgrade", "--all")
+    run(binary(), "cut")
+    run(last_release(), "cut")
+    eventually(lambda: len(carriers()) == 3, "the audit lines")
+    assert carriers() == ["CreateTopics", "DescribeLogDirs", "CreateTopics"]
 
 
 def test_a_queue_keeps_its_state_and_its_dead_letters_on_the_other_version(mixed):

@@ -50,11 +50,13 @@ def start_without_store(site, action=lambda: None):
     node.settings = settings
 
 
-def forget_a_longer_retention(site, is_deleted=False):
+def forget_a_longer_retention(site, is_deleted=False, has_undo_window=False):
     """Leaves a stopped node with a backup, and returns the records that the backup's retention would delete."""
-    site.start().without_arrival_grace().create("orders", COLD | BRIEF)
+    site.start().create("orders", COLD | BRIEF)
     if is_deleted:
         site.delete("orders")
+    if not has_undo_window:
+        site.without_arrival_grace()
     site.save(part="metadata")
     site.start()
     if is_deleted:
@@ -67,13 +69,13 @@ def forget_a_longer_retention(site, is_deleted=False):
 
 
 def test_a_backup_keeps_the_records_of_later_settings(operate):
-    site = operate(1).start().without_arrival_grace()
+    site = operate(1).start()
     site.alter(None, {"log.retention.ms": DAY_MS})
     written = {"orders": lower_retention(site), "undone": site.history("undone")}
     site.alter("undone", COMPACTED)
     for topic, (first, _) in CHANGES.items():
         site.create(topic, COLD | first)
-    site.save(part="metadata")
+    site.without_arrival_grace().save(part="metadata")
     site.start().alter(None, {"log.retention.ms": -1})
     for topic in written:
         succeeded(site.command("undelete", topic, "--restore"))
@@ -119,14 +121,16 @@ def test_a_backup_takes_each_later_setting_that_keeps_more(operate):
 
 
 def test_without_cuts_a_backup_opens_an_undo_window(operate):
-    site = operate(1, NO_CUTS).start().without_arrival_grace()
+    site = operate(1, NO_CUTS).start()
     site.create("orders", COLD | BRIEF)
     site.save(part="metadata")
     site.start().alter("orders", UNLIMITED)
     written = write_old_records(site, "orders")
     assert listed(site) == []
     site.put_back(part="metadata")
-    site.start().await_expiry_rounds()
+    site.start()
+    eventually(lambda: listed(site), "the undo window")
+    site.without_arrival_grace().await_expiry_rounds()
     succeeded(site.command("undelete", "orders", "--restore"))
     eventually(lambda: site.read("orders") == written, "the records")
 
@@ -171,9 +175,9 @@ def test_a_kept_cut_brings_back_no_shorter_retention(operate):
 
 
 def test_a_rebuild_right_after_an_undo_has_the_restored_retention(operate):
-    site = operate(1, RARE_CUTS).start().without_arrival_grace()
+    site = operate(1, RARE_CUTS).start()
     written = lower_retention(site)
-    site.cut()
+    site.without_arrival_grace().cut()
     succeeded(site.command("undelete", "orders", "--restore"))
     site.kill()
     # A copy does not wait for the heartbeat to expire.
@@ -381,7 +385,7 @@ def test_a_late_node_reverses_no_change_after_a_recovery(operate, expected_lines
 
 def test_a_backup_keeps_its_records_after_an_interrupted_rebuild(operate):
     site = operate(1)
-    written, bucket = forget_a_longer_retention(site), site.cluster.bucket
+    written, bucket = forget_a_longer_retention(site, has_undo_window=True), site.cluster.bucket
     site.save()
     site.empty()
     before = {it: it.read_bytes() for it in bucket.rglob("*") if it.is_file()}
@@ -393,6 +397,8 @@ def test_a_backup_keeps_its_records_after_an_interrupted_rebuild(operate):
     for path, content in before.items():
         path.write_bytes(content)
     site.put_back()
-    site.start().await_expiry_rounds()
+    site.start()
+    eventually(lambda: listed(site), "the undo window")
+    site.without_arrival_grace().await_expiry_rounds()
     succeeded(site.command("undelete", "orders", "--restore"))
     eventually(lambda: site.read("orders") == written, "the held records")

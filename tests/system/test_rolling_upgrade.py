@@ -1,4 +1,4 @@
-"""A busy cluster of an earlier release through an upgrade, a rollback, raised feature levels and a rebuild."""
+"""A busy cluster of the last release through an upgrade, a rollback, a raised level and a rebuild. Rule: U-2."""
 
 import contextlib
 import json
@@ -20,8 +20,7 @@ from failover import Committed, Source
 from flight_topic import FlightTopic
 from histories.workload import PARTITIONS, TOPIC, Workload
 from operated import EXPECTED_AFTER_LOST_LOGS, SHORT_WAITS, eventually
-from releases import last_release, level_2_release, lower_levels_release, refusal_of, restart_with
-from share_queue import Queue
+from releases import last_release, refusal_of, restart_with
 from strandline import EXPORTING, binary
 from table_services import apache_catalog
 from table_topic import TableTopic
@@ -43,9 +42,6 @@ SETTINGS = {
     "strandline.tier.sweep.interval.ms": 5000,
     "strandline.tier.delete.delay.ms": 10_000,
 }
-# This feature records how the cluster was created, so it never changes.
-FIXED_FEATURE = "strandline.settings.version"
-UNSUPPORTED_VERSION = 35
 
 
 class Users:
@@ -194,10 +190,9 @@ class BusyCluster:
 
 
 @pytest.fixture
-def busy(request, operate):
-    """The parameter returns the binary that forms the cluster."""
+def busy(operate):
     with apache_catalog() as url:
-        busy = BusyCluster(operate(3, {**SETTINGS, "strandline.table.catalog.url": url}), url, request.param())
+        busy = BusyCluster(operate(3, {**SETTINGS, "strandline.table.catalog.url": url}), url, last_release())
         yield busy
         busy.stop_clients()
         busy.site.kill()
@@ -208,7 +203,7 @@ def higher_levels(site):
     response = site.call("ApiVersions", 4, {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"})
     current = {each["Name"]: each["MaxVersionLevel"] for each in response["FinalizedFeatures"]}
     highest = {each["Name"]: each["MaxVersion"] for each in response["SupportedFeatures"]}
-    return {name: level for name, level in highest.items() if level > current.get(name, 0) and name != FIXED_FEATURE}
+    return {name: level for name, level in highest.items() if level > current.get(name, 0)}
 
 
 def try_raise(site, name, level):
@@ -234,9 +229,7 @@ def raise_levels(busy):
         busy.await_progress()
 
 
-@pytest.mark.expected_lines("not a partition.*/compacted-copies")
-@pytest.mark.parametrize("busy", [last_release, level_2_release], indirect=True)
-def test_a_busy_cluster_of_a_recent_release_upgrades_and_rolls_back(busy, operate):
+def test_a_busy_cluster_upgrades_and_rolls_back(busy, operate):
     site, new = busy.site, binary()
     imported, undo = Imported(site, operate(1).start()), UndoWindow(site)
     busy.features = [Compacted(site), Jobs(site), imported]
@@ -246,13 +239,13 @@ def test_a_busy_cluster_of_a_recent_release_upgrades_and_rolls_back(busy, operat
     busy.await_progress()
     for program in (new, busy.old, new):
         busy.roll(program, 1, 2)
-        assert "supports levels" in try_raise(site, "strandline.metadata.version", 4)
+        assert "supports levels" in try_raise(site, "strandline.metadata.version", 5)
         busy.roll(program, 3)
         undo.restore_newest()
         undo.remove()
         BucketCommands.directory(busy.cluster.bucket).expect()
     assert busy.cluster.logged("may lack records") == []
-    assert higher_levels(site)["strandline.metadata.version"] == 5
+    assert higher_levels(site) == {"strandline.metadata.version": 5}
     raise_levels(busy)
     undo.restore_newest()
     undo.restore_newest()
@@ -262,42 +255,3 @@ def test_a_busy_cluster_of_a_recent_release_upgrades_and_rolls_back(busy, operat
     busy.rebuild()
     for feature in busy.features:
         feature.advance()
-
-
-@pytest.mark.parametrize("busy", [lower_levels_release], indirect=True)
-def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
-    site, old, new = busy.site, busy.old, binary()
-    busy.await_progress()
-    busy.roll(new, 1, 2)
-    levels = higher_levels(site)
-    assert {"strandline.metadata.version", "share.version"} <= levels.keys()
-    for feature in levels.items():
-        assert "broker 3 supports levels" in try_raise(site, *feature)
-    busy.roll(new, 3)
-    queue = Queue(site, "orders")
-    assert queue.group.heartbeat("early", 0, ["orders"])["ErrorCode"] == UNSUPPORTED_VERSION
-    for program in (old, new):
-        busy.roll(program)
-        rebuilding.await_cut(site.nodes[1])
-        BucketCommands.directory(site.cluster.bucket).expect()
-    assert site.cluster.logged("may lack records") == []
-
-    assert higher_levels(site) == levels
-    raise_levels(busy)
-    busy.finish_load()
-    busy.verify()
-    count = busy.table.count
-    jobs = queue.subscribe().drain(count - 1)
-    assert {offset: json.loads(value)["n"] for offset, value in jobs.items()} == dict(enumerate(range(count)))
-    busy.rebuild()
-    assert list(queue.drain(count)) == [count]
-    assert not higher_levels(site)
-
-
-@pytest.mark.parametrize("busy", [last_release, level_2_release, lower_levels_release], indirect=True)
-def test_this_version_rebuilds_from_the_catalogue_of_an_earlier_release(busy):
-    for _ in range(2):
-        busy.await_progress()
-    busy.finish_load()
-    busy.rebuild()
-    assert "strandline.metadata.version" in higher_levels(busy.site)

@@ -1,4 +1,4 @@
-"""Tables of earlier releases through an upgrade, a rollback and a raised feature level."""
+"""This version continues the tables of earlier releases."""
 
 from decimal import Decimal
 
@@ -7,8 +7,7 @@ import pytest
 import spark
 import wire
 from checks import wait_until
-from kafka_tools import tool
-from releases import level_2_release, lower_levels_release
+from releases import release
 from s3_server import S3Server
 from strandline import Strandline
 from table_services import apache_catalog
@@ -19,23 +18,19 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 @pytest.mark.parametrize("loses_schema", [False, True])
 def test_table_keeps_its_columns_and_rows(loses_schema):
-    old = lower_levels_release()
     with apache_catalog() as url:
         broker = Strandline(catalog_settings(url), S3Server.environment())
-        broker.program = old
+        broker.program = release("0.3.3")
         with broker:
             topic = TableTopic(broker, "t", url)
             topic.send({"price": 10, "offset": "x", "deep": [1]}, timestamp=DAY_MS).rows()
-            for turn, broker.program in enumerate([None, None if loses_schema else old, None]):
-                broker.terminate()
-                for path in topic.folder.rglob("schema/*") if loses_schema and turn == 0 else ():
-                    path.unlink()
-                broker.start()
+            broker.terminate()
+            broker.program = None
+            for path in topic.folder.rglob("schema/*") if loses_schema else ():
+                path.unlink()
+            broker.start()
+            for turn in range(3):
                 topic.send({f"new{turn}": 1, "offset": "x", "price": 10}, timestamp=DAY_MS).rows()
-            assert wire.set_topic_config(broker.bootstrap, "t", "strandline.table.columns", "at timestamp") != 0
-            tool(
-                "FeatureCommand", "--bootstrap-server", broker.bootstrap, "upgrade", "--feature", "strandline.metadata.version=2"
-            )
             topic.send({"price": 19.99, "offset": "x", "deep": [2]}, timestamp=DAY_MS).rows()
             wait_until(lambda: all(each.file.column_sizes for each in topic.table().scan().plan_files()), "statistics", LIMIT_S)
             if not loses_schema:
@@ -52,22 +47,20 @@ def test_table_keeps_its_columns_and_rows(loses_schema):
             assert broker.complaints(["schema was missing"] * loses_schema) == []
 
 
-def test_connects_json_gets_its_types_and_release_0_4_can_return_until_the_level_is_raised():
+def test_connects_json_gets_its_types_in_a_rewrite():
     total = {"field": "total", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
     value = {"schema": {"type": "struct", "fields": [total]}, "payload": {"total": "BNI="}}
     with apache_catalog() as url:
         broker = Strandline(catalog_settings(url), S3Server.environment())
-        broker.program = level_2_release()
+        broker.program = release("0.4.0")
         with broker:
             topic = TableTopic(broker, "t", url, 2)
-            for program in (None, level_2_release(), None):
-                topic.send(value, key=b"k").send(value, key=b"k", partition=1).rows()
-                broker.program = program
-                broker.restart()
-            assert "level" in topic.commands.error("configs set --topic t cleanup.policy=compact")
-            topic.commands.run("features upgrade --all")
+            topic.send(value, key=b"k").send(value, key=b"k", partition=1).rows()
+            broker.program = None
+            broker.restart()
+            topic.send(value, key=b"k").send(value, key=b"k", partition=1).rows()
             topic.repair("--rewrite")
             topic.commands.run("configs set --topic t cleanup.policy=compact")
             for rows in topic.send(value, key=b"k").readings():
-                assert [(row["total"], row["payload"]) for row in rows] == [(Decimal("12.34"), '{"total": "BNI="}')] * 7
+                assert [(row["total"], row["payload"]) for row in rows] == [(Decimal("12.34"), '{"total": "BNI="}')] * 5
             assert broker.complaints() == []

@@ -10,8 +10,6 @@ from operated import COMPACTED, LIMIT_S, LOCAL, QUICKLY_COMPACTED, WARM, eventua
 DEFAULT_TIERING = "strandline.remote.storage.enable"
 COLD_TIER = "remote.log.storage.system.enable"
 CONFIRMED = {"remote.log.delete.on.disable": "true"}
-# The policy ends tiering only with the defaults of an upgraded cluster.
-ENDS = pytest.mark.parametrize("end", [COMPACTED, LOCAL], ids=["compact", "disable"])
 
 
 @pytest.mark.long(reason="rare: a mistaken default, an emptied disk, and the loss of all disks")
@@ -77,32 +75,28 @@ def test_history_outlives_brokers_without_a_cold_tier(operate):
     assert [site.read("orders", number) for number in site.nodes] == [history] * 3
 
 
-@ENDS
-def test_the_end_of_tiering_is_refused_if_records_would_go(operate, end):
+def test_the_end_of_tiering_is_refused_if_records_would_go(operate):
     # The topic has no settings of its own.
     site = operate(1, {**WARM, "log.local.retention.ms": 1}).start()
-    site.set_level("defaults", 0)
     site.create("orders")
     history = site.write("orders", numbered("orders"))
     site.await_cold("orders")
-    assert "remote.log.delete.on.disable" in site.try_alter("orders", end)
+    assert "remote.log.delete.on.disable" in site.try_alter("orders", LOCAL)
     site.edit_files({})
     assert site.read("orders") == history
-    site.alter("orders", {**end, **CONFIRMED})
+    site.alter("orders", {**LOCAL, **CONFIRMED})
     eventually(lambda: not site.segment_objects(), "the deletion of the objects")
     site.await_line("removed records from the bucket", "orders-0", "tiering has ended")
 
 
-@ENDS
-def test_the_end_of_tiering_is_accepted_if_the_disks_have_all_records(operate, end):
+def test_the_end_of_tiering_is_accepted_if_the_disks_have_all_records(operate):
     site = operate().start()
-    site.set_level("defaults", 0)
     site.create("empty", {"retention.ms": -1})
-    site.alter("empty", end)
+    site.alter("empty", LOCAL)
     site.create("warm", WARM)
     written = site.write("warm", numbered("warm"))
     site.await_tiered("warm")
-    site.alter("warm", end)
+    site.alter("warm", LOCAL)
     site.edit_files({}, 1)
     assert [site.read("warm", number) for number in site.nodes] == [written] * 3
 

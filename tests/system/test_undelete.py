@@ -248,13 +248,14 @@ def test_the_log_sums_up_many_changes(operate):
 
 
 def test_a_default_that_is_lowered_while_local_topics_are_deleted(operate):
-    site = operate(1, {"log.retention.check.interval.ms": 100}).start().without_arrival_grace()
+    site = operate(1, {"log.retention.check.interval.ms": 100}).start()
     topics = {"table": LOCAL | {"cleanup.policy": "compact,delete"}, "plain": LOCAL}
     for topic, settings in topics.items():
         site.create(topic, settings)
         written = site.write(topic, numbered("old"), 3 * DAY_MS)
         site.delete(topic)
     site.alter(None, {"log.retention.ms": DAY_MS})
+    site.without_arrival_grace()
     for topic in topics:
         succeeded(site.command("undelete", topic, "--restore"))
     eventually(lambda: not listed(site), "the end of the empty window")

@@ -20,8 +20,6 @@ from console_api import Api
 from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, RESET
 from life.world.store import URL
 from operated import WARM, batch_of, eventually, numbered, succeeded
-from releases import level_2_release, restart_with
-from strandline import binary
 from zoned import COMPRESSION, OLD_DEFAULTS, PATH, TUNED, Load, Zoned
 
 pytestmark = pytest.mark.timeout(400)
@@ -354,31 +352,3 @@ def test_consumers_read_in_their_zone_and_the_bill_has_the_rest(zoned, is_new):
     assert bill["items"]["disks"] == pytest.approx(3 * disk.f_blocks * disk.f_frsize * 0.08 / 2**30)
     assert bill["total"] == pytest.approx(sum(bill["items"].values()))
     assert bill["advice"]["setting"].startswith("client.rack" if is_new else "replica.selector.class=")
-
-
-@pytest.mark.long
-@pytest.mark.expected_lines("ignoring an invalid dynamic broker setting")
-@pytest.mark.timeout(3600)
-def test_a_mixed_cluster_replicates_and_the_path_needs_the_new_level(zoned):
-    site = zoned()
-    for node in site.cluster.brokers.values():
-        node.program = level_2_release()
-    site.cluster.start()
-    site.create("t", 6)
-    job, address, records = Load("t", 0.5, 2, is_json=True, settings=TUNED), site.cluster.brokers[1].bootstrap, 0
-    for number in site.cluster.brokers:
-        site.cluster.brokers[number].settings[COMPRESSION] = "true"
-        restart_with(site.cluster, number, binary())
-        sent, counts = site.run(job)
-        records += sent.records
-        site.await_equal_replicas("t")
-        assert wire.set_topic_config(address, "t", PATH, "bucket") != 0
-    assert counts.socket_bytes < 0.25 * 2 * sent.bytes
-
-    # The cluster's setting does not prevent a rollback.
-    assert wire.set_config(address, wire.BROKER, "", COMPRESSION, "true") == 0
-    del site.cluster.brokers[1].settings[COMPRESSION]
-    restart_with(site.cluster, 1, level_2_release())
-    records += site.run(job)[0].records
-    site.await_equal_replicas("t")
-    assert len(load.read_all(site.cluster, "t", 6, row=lambda _: None)) == records

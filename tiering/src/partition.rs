@@ -89,7 +89,6 @@ impl RemotePartition {
             chain.clone(),
             shared.fetcher.clone(),
             shared.transfers.clone(),
-            shared.has_producer_parts.clone(),
         ));
         let retention = Arc::new(Retention::new(chain.clone(), locks.clone()));
         let table = Arc::new(RemoteTable::new(

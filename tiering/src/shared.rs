@@ -41,8 +41,6 @@ pub(crate) struct Shared {
     pub(crate) writer_id: Uuid,
     pub(crate) is_locked: AtomicBool,
     pub(crate) has_failed_check: AtomicBool,
-    /// Whether all brokers can read a state of the producers that has parts.
-    pub(crate) has_producer_parts: Arc<AtomicBool>,
 }
 
 impl Shared {

@@ -255,7 +255,6 @@ impl RemoteTier {
             writer_id: random_uuid(),
             is_locked: AtomicBool::new(false),
             has_failed_check: AtomicBool::new(false),
-            has_producer_parts: Arc::default(),
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -306,13 +305,6 @@ impl RemoteTier {
     /// verifying that the bucket belongs to the cluster.
     pub fn set_locked(&self, is_locked: bool) {
         self.shared.is_locked.store(is_locked, Ordering::Release);
-    }
-
-    /// Lets uploads store a large state of the producers in objects of its own. Release 0.4.0 cannot read that.
-    pub fn allow_producer_objects(&self, is_allowed: bool) {
-        self.shared
-            .has_producer_parts
-            .store(is_allowed, Ordering::Release);
     }
 
     /// Records whether the last check of a locked tier has found a problem that needs an operator.

@@ -1,7 +1,7 @@
 //! Reads and writes the primitives of the cold tier's formats. Integers are big-endian, and lengths
 //! are checked before use.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use strandline_log::EpochStart;
 use uuid::Uuid;
 
@@ -106,19 +106,15 @@ pub(crate) enum DecodeError {
     Version(u16),
 }
 
-/// A cursor that never reads past its end.
+/// Decodes the fields of a format. `what` names the field in errors.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
 
 macro_rules! integers {
-    ($($name:ident: $type:ty),*) => {$(
-        pub(crate) fn $name(&mut self, what: &'static str) -> Result<$type, DecodeError> {
-            const N: usize = size_of::<$type>();
-            let (head, rest) =
-                self.rest.split_first_chunk::<N>().ok_or(DecodeError::Short(what))?;
-            self.rest = rest;
-            Ok(<$type>::from_be_bytes(*head))
+    ($($name:ident: $get:ident),*) => {$(
+        pub(crate) fn $name(&mut self, what: &'static str) -> Result<$name, DecodeError> {
+            self.rest.$get().map_err(|_| DecodeError::Short(what))
         }
     )*};
 }
@@ -147,15 +143,13 @@ impl<'a> Reader<'a> {
         Ok((r, version))
     }
 
-    integers!(u8: u8, u16: u16, u32: u32, u64: u64, i32: i32, i64: i64);
+    integers!(
+        u8: try_get_u8, u16: try_get_u16, u32: try_get_u32, u64: try_get_u64,
+        i32: try_get_i32, i64: try_get_i64
+    );
 
     pub(crate) fn take(&mut self, len: usize, what: &'static str) -> Result<&'a [u8], DecodeError> {
-        let (head, rest) = self
-            .rest
-            .split_at_checked(len)
-            .ok_or(DecodeError::Short(what))?;
-        self.rest = rest;
-        Ok(head)
+        self.rest.split_off(..len).ok_or(DecodeError::Short(what))
     }
 
     pub(crate) fn uuid(&mut self, what: &'static str) -> Result<Uuid, DecodeError> {

@@ -5,19 +5,22 @@ mod dispatcher;
 mod table;
 mod view;
 
+use bytes::Bytes;
 use strandline_net::Slot;
-use strandline_node::call::adapter::{Carrier, Incoming};
+use strandline_node::call::Refusal;
+use strandline_node::call::form::Incoming;
 use strandline_wire::{ResponseErrors, ThrottleTime};
 
 use crate::api::context::{RequestContext, respond};
 
-/// Starts a call that has arrived in an `R`.
-pub(super) fn start<R: Carrier>(mut context: RequestContext, incoming: Incoming) -> Slot
-where
-    R::Response: ThrottleTime + ResponseErrors,
-{
+/// Starts a call. `response` puts its result into the form in which the call has arrived.
+pub(super) fn start<R: ThrottleTime + ResponseErrors>(
+    mut context: RequestContext,
+    incoming: Incoming,
+    response: impl FnOnce(Result<Bytes, Refusal>) -> R + Send + 'static,
+) -> Slot {
     Slot::pending(async move {
         let result = table::dispatch(&mut context, &incoming).await;
-        respond(&context, incoming.response::<R>(result))
+        respond(&context, response(result))
     })
 }

@@ -5,18 +5,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_config::HTTP_LISTENER;
 use strandline_net::{ClientConnection, Outcome, Part};
-use strandline_node::call::adapter::{Raw, UserRequest};
-use strandline_node::call::{Refusal, unavailable};
-use strandline_wire::{Api, parse_header};
+use strandline_node::call::{Raw, Refusal, UserRequest, unavailable};
+use strandline_wire::parse_header;
 
 use crate::api::context::{ConnectionState, RequestContext};
 use crate::broker::Broker;
 
 strandline_node::calls! {
     /// Passes a question to the console of another broker.
-    pub(crate) AskConsole(Raw) -> Raw, Console;
+    pub(crate) AskConsole(Raw) -> Raw, "console_question";
     /// Executes a request with its user's ACLs and quotas. The response has no length prefix.
-    pub(crate) Delegate(UserRequest) -> Raw, Console;
+    pub(crate) Delegate(UserRequest) -> Raw, "console_request";
 }
 
 pub(super) async fn answer(
@@ -31,13 +30,14 @@ pub(super) async fn answer(
 /// Returns the request's context and body.
 pub(super) fn prepare(
     broker: &Arc<Broker>,
-    UserRequest(principal, peer, frame): UserRequest,
+    request: UserRequest,
 ) -> Result<(RequestContext, Bytes), Refusal> {
+    let UserRequest {
+        principal,
+        peer,
+        frame,
+    } = request;
     let (header, body) = parse_header(frame).map_err(unavailable)?;
-    // It could nest delegated requests.
-    if header.api.api == Api::DescribeLogDirs {
-        return Err(unavailable("this request cannot be delegated"));
-    }
     let meter = broker
         .console_quotas
         .meter(&broker.quotas, &principal, header.api.api);

@@ -5,18 +5,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_metadata::RequestError;
 use strandline_net::Outcome;
-use strandline_node::call::adapter::Incoming;
-use strandline_node::call::commands::{DescribeView, SurveyLinks};
-use strandline_node::call::{Call as _, Refusal};
+use strandline_node::call::Refusal;
 use strandline_replay::ReplayedPartition;
 use strandline_telemetry::Throttle;
 use strandline_types::TopicId;
-use strandline_wire::messages::{
-    CreateTopicsRequest, FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest,
-};
-use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_request};
+use strandline_wire::messages::{FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest};
+use strandline_wire::{Api, ErrorCode, WireError, decode_request};
 
-use crate::api::context::{RequestContext, respond};
+use crate::api::context::RequestContext;
 use crate::api::refusals;
 
 const WHY: &str =
@@ -34,29 +30,22 @@ pub(super) fn refusal(
         return Ok(None);
     };
     let header = &context.header;
-    let mut call = None;
-    if header.api.api == Api::CreateTopics {
-        let mut request: CreateTopicsRequest = decode_request(header, body.clone())?;
-        call = Incoming::take::<CreateTopicsRequest>(&mut request.unknown_tagged_fields);
-    }
-    if call.as_ref().is_some_and(|call| {
-        DescribeView::read(&call.fields).is_some() || SurveyLinks::read(&call.fields).is_some()
-    }) {
-        return Ok(None);
-    }
     context.count_error(code.code());
     let why = reason(header.api.api);
     log_refusal(context, why);
-    if let Some(call) = call {
-        let response = call.response::<CreateTopicsRequest>(Err(Refusal::Invalid(WHY.into())));
-        return Ok(Some(respond(context, response)));
-    }
     Ok(Some(match header.api.api {
         Api::Produce if decode_request::<ProduceRequest>(header, body.clone())?.acks == 0 => {
             Outcome::Close(WHY)
         }
         _ => Outcome::frame(refusals::frame(header, body.clone(), code, why)?),
     }))
+}
+
+/// Returns the refusal of a call that only the source cluster can serve.
+pub(super) fn refuse_call(context: &RequestContext) -> Refusal {
+    context.count_error(ErrorCode::PolicyViolation.code());
+    log_refusal(context, WHY);
+    Refusal::Invalid(WHY.to_owned())
 }
 
 /// Returns the result of creating a topic, for a client that may do so. Many programs create their
@@ -101,7 +90,7 @@ fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>,
             .transactional_id
             .is_some(),
         // The handler refuses each topic after its ACL check, with `refuse_creation`.
-        Api::CreateTopics if !is_call(header, body)? => false,
+        Api::CreateTopics => false,
         Api::ApiVersions
         | Api::SaslHandshake
         | Api::SaslAuthenticate
@@ -135,12 +124,6 @@ fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>,
         _ => return Ok(Some(ErrorCode::PolicyViolation)),
     };
     Ok(is_transactional.then_some(ErrorCode::TransactionalIdAuthorizationFailed))
-}
-
-/// Returns `true` if a CreateTopics request only carries a call.
-fn is_call(header: &RequestHeader, body: Bytes) -> Result<bool, WireError> {
-    let mut request: CreateTopicsRequest = decode_request(header, body)?;
-    Ok(Incoming::take::<CreateTopicsRequest>(&mut request.unknown_tagged_fields).is_some())
 }
 
 impl RequestContext {

@@ -69,13 +69,6 @@ fn validate_topic(
     Ok(stored)
 }
 
-fn has_compacted_table(overrides: &ConfigMap, broker: &BrokerConfig) -> bool {
-    overrides.contains_key("strandline.table.format")
-        && TopicConfig::resolve_stored(overrides, broker, TopicKind::User)
-            .0
-            .has_compacted_table()
-}
-
 fn join_errors(errors: &ConfigErrors) -> String {
     errors
         .iter()
@@ -141,15 +134,8 @@ impl ConfigValidator for Validator {
         match resource.kind {
             ConfigResourceType::Topic => {
                 let previous = configs.get(resource).map(|map| &**map);
-                let stored = validate_topic(&resource.name, previous, overrides, &broker)
-                    .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))?;
-                // An older broker would compact records that the table lacks.
-                if !broker.dynamic().may_compact_tables && has_compacted_table(&stored, &broker) {
-                    return Err(RequestError::MetadataVersionTooLow {
-                        required: strandline_metadata::REWIND_LEVEL,
-                    });
-                }
-                Ok(stored)
+                validate_topic(&resource.name, previous, overrides, &broker)
+                    .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }
             ConfigResourceType::Group => {
                 validate_group(overrides, &broker.consumer_groups, &broker.share_groups)
@@ -199,7 +185,7 @@ impl ConfigValidator for Validator {
     }
 
     fn has_arrival_grace(&self) -> bool {
-        self.config.get().arrival_window_ms() > 0
+        self.config.get().undo_window_ms() > 0
     }
 
     fn undo_window(&self) -> Option<UndoWindow> {

@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use strandline_hosting::health::{Answer, AskError, PeerBrokers, Question};
+use strandline_hosting::health::{Answer, NoAnswer, PeerBrokers, Question};
 use strandline_metadata::{HandOver, Metadata, RequestError};
-use strandline_node::call::Refusal;
 use strandline_types::BrokerId;
 
 use crate::cluster::last_contact::LastContact;
@@ -14,7 +13,7 @@ use crate::cluster::peers::Peers;
 
 strandline_node::calls! {
     /// Asks a broker about its health.
-    pub(crate) AskHealth(Question) -> Answer, Health;
+    pub(crate) AskHealth(Question) -> Answer, "health";
 }
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,7 +37,7 @@ pub(crate) struct HealthQueries {
 }
 
 impl PeerBrokers for HealthQueries {
-    fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, AskError>> {
+    fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, NoAnswer>> {
         Box::pin(async move {
             let (peers, timeout) = match question {
                 Question::Store => (&self.slow, STORE_TIMEOUT),
@@ -56,11 +55,8 @@ impl PeerBrokers for HealthQueries {
             let answer = peers
                 .ask_for_itself(broker, &AskHealth(question), timeout)
                 .await;
-            answer.map_err(|refusal| match refusal {
-                // A broker also refuses the question until it has learned of this broker's registration.
-                Refusal::Unavailable(_) | Refusal::Denied(_) => AskError::Silent,
-                _ => AskError::Unsupported,
-            })
+            // A broker also refuses the question until it has learned of this broker's registration.
+            answer.map_err(|_| NoAnswer)
         })
     }
 

@@ -15,9 +15,9 @@ use crate::broker::Broker;
 
 strandline_node::calls! {
     /// Asks a broker from which address the caller connects.
-    pub(crate) AskAddress -> IpAddr, Peer "caller_address";
+    pub(crate) AskAddress -> IpAddr, "caller_address";
     /// Asks a broker how it connects to the caller and to the voters.
-    pub(crate) AskIdentity -> Identity, Peer "identity";
+    pub(crate) AskIdentity -> Identity, "identity";
 }
 
 const ADDRESS_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -73,7 +73,7 @@ pub(crate) async fn own(broker: &Arc<Broker>, seen_by: Option<BrokerId>) -> Iden
     identity
 }
 
-/// Returns the identities of the other brokers that respond. Those of 0.4.0 do not.
+/// Returns the identities of the other brokers that respond.
 pub(crate) async fn of_others(broker: &Broker) -> Vec<(BrokerId, Identity)> {
     let peers = &broker.peers();
     let each = live_others(broker).into_iter().map(|id| async move {

@@ -23,9 +23,9 @@ pub(crate) use survey::Survey;
 
 strandline_node::calls! {
     /// Asks a broker for the caller's principal, if that lacks ClusterAction.
-    pub(crate) TestLogin -> Option<String>, Peer "test_login";
+    pub(crate) TestLogin -> Option<String>, "test_login";
     /// Asks a broker which of its new connections fail.
-    pub(crate) ListBrokenLinks -> Vec<BrokenLink>, Peer "broken_links";
+    pub(crate) ListBrokenLinks -> Vec<BrokenLink>, "broken_links";
 }
 
 const TEST_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -209,7 +209,6 @@ async fn log_in(peers: &Peers, to: BrokerId) -> Result<(), (bool, String)> {
     let login = match peers.ask_for_itself(to, &TestLogin, TEST_TIMEOUT).await {
         Ok(Some(principal)) => principal,
         Err(Refusal::Denied(_)) => "its login".to_owned(),
-        // An earlier version does not know the call.
         Ok(None) | Err(_) => return Ok(()),
     };
     Err((

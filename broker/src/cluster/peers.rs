@@ -13,13 +13,14 @@ use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
-use strandline_metadata::{BrokerImage, Image, Listener, Metadata};
+use strandline_metadata::{BrokerImage, Image, Listener, METADATA_VERSION, Metadata};
 use strandline_net::{BrokerClient, CallError};
-use strandline_node::call::adapter::{Carrier, Form};
-use strandline_node::call::{Call, Refusal, RequestOf, unavailable};
+use strandline_node::call::old_forms::{Carrier, OldCall};
+use strandline_node::call::{Call, Refusal, form, unavailable};
 use strandline_security::{NodeLogin, TlsContext, TlsContexts};
 use strandline_types::{BrokerId, SecurityProtocol};
 use strandline_wire::Request;
+use strandline_wire::messages::DescribeLogDirsRequest;
 
 pub(crate) use bundle::Bundles;
 pub(crate) use sender::{RequestOrder, SENDER_TAG, Sender};
@@ -150,11 +151,18 @@ impl Peers {
         call: &C,
         limit: Duration,
     ) -> Result<C::Reply, Refusal> {
-        let mut fields = call.write();
-        fields.extend(C::Form::HAS_SENDER.then(|| (SENDER_TAG, self.stamp())));
-        let request = RequestOf::<C>::carry(fields);
-        let response = self.call(broker, C::VERSION, &request, limit).await;
-        C::reply(response.map_err(unavailable)?)
+        let level = self.metadata.image().features().level(METADATA_VERSION);
+        if let Some(old) = OldCall::find(C::NAME, level) {
+            let mut fields = old.write(call.encode());
+            fields.extend(old.form.has_sender().then(|| (SENDER_TAG, self.stamp())));
+            let request = DescribeLogDirsRequest::carry(fields);
+            let response = self.call(broker, form::VERSION, &request, limit).await;
+            let response = response.map_err(unavailable)?;
+            return C::reply(old.form.reply::<DescribeLogDirsRequest>(response)?);
+        }
+        let request = form::request(call).with_unknown_tagged_field(SENDER_TAG, self.stamp());
+        let response = self.call(broker, form::VERSION, &request, limit).await;
+        C::reply(form::reply(response.map_err(unavailable)?)?)
     }
 
     /// Opens a new connection to a broker, for the next call.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use strandline_metadata::{Image, METADATA_VERSION, Metadata, REWIND_LEVEL};
+use strandline_metadata::{Image, Metadata};
 use strandline_telemetry::Throttle;
 use strandline_types::BrokerId;
 
@@ -88,14 +88,6 @@ impl Attempt<'_> {
         // This step finds an unreachable broker before transactions have to wait for it.
         let began = host.clock.instant();
         let responses = self.on_each(|_| Step::Begin).await;
-        // An older broker would ignore that the attempt is partial.
-        let level = self
-            .brokers
-            .metadata
-            .image()
-            .features()
-            .level(METADATA_VERSION);
-        let may_lack_brokers = may_lack_brokers && level >= REWIND_LEVEL;
         if let Some(Err(why)) = responses
             .iter()
             .find(|response| response.is_err() && !may_lack_brokers)

@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
-use strandline_metadata::{
-    HEARTBEAT_LEVEL, KnownCut, METADATA_VERSION, Metadata, NextHeartbeat, RequestError,
-};
+use strandline_metadata::{KnownCut, Metadata, NextHeartbeat};
 use strandline_node::location;
 use strandline_recovery::{Catalogue, Heartbeat, RecoveryError, Voters, Writer};
 
@@ -80,22 +78,11 @@ pub(super) async fn record(brokers: &Brokers, newest: Option<&Newest>) {
             taken_ms: newest.cut.taken_ms,
         }),
     };
-    let numbered = next_number(&brokers.metadata, request);
+    let numbered = brokers.metadata.next_heartbeat(request);
     let clock = &brokers.own.host.clock;
-    if !matches!(clock.timeout(NUMBER_TIMEOUT, numbered).await, Ok(Ok(()))) {
+    if !matches!(clock.timeout(NUMBER_TIMEOUT, numbered).await, Ok(Ok(_))) {
         tracing::debug!("cannot record the next heartbeat in the metadata");
     }
-}
-
-/// Commits the next heartbeat's number. Does nothing below the feature level that has such numbers.
-pub(crate) async fn next_number(
-    metadata: &Metadata,
-    request: NextHeartbeat,
-) -> Result<(), RequestError> {
-    if metadata.image().features().level(METADATA_VERSION) < HEARTBEAT_LEVEL {
-        return Ok(());
-    }
-    metadata.next_heartbeat(request).await.map(drop)
 }
 
 /// Returns the heartbeat of this broker's run, which confirms no cut.

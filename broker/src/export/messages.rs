@@ -7,7 +7,7 @@ use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 strandline_node::calls! {
     /// Executes a step.
-    pub(crate) ExportStep(Request) -> Reply, Export;
+    pub(crate) ExportStep(Request) -> Reply, "export_step";
 }
 
 /// One step of an attempt to take a cut.
@@ -62,7 +62,6 @@ pub(crate) type Response = Result<Reply, String>;
 
 /// The result of a step.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub(crate) struct Reply {
     /// After `Release`: the sum of [`leadership`] over the captured partitions.
     pub(crate) leaderships: u64,
@@ -74,7 +73,7 @@ pub(crate) struct Reply {
     pub(crate) objects: Vec<StoredObject>,
     /// After `Tails`: the end of each log, or `None` if the broker has none. A log that
     /// cannot be read is left out.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tails: Vec<(TopicId, i32, Option<TailEnd>)>,
     /// After `Release`: whether the broker has kept logs.
     pub(crate) has_tails: bool,

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use strandline_metadata::{
-    Image, KeptTopicRecord, METADATA_VERSION, PartitionImage, REWIND_LEVEL, is_copy_of,
-};
+use strandline_metadata::{Image, KeptTopicRecord, PartitionImage, is_copy_of};
 use strandline_recovery::invariants::{self, Violation};
 use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Update};
 use strandline_types::{LeaderEpoch, TopicId};
@@ -43,7 +41,6 @@ pub(super) fn combine(image: &Image, old: &Cut, confirmed_ms: i64, replies: Vec<
     let mut set_back = Vec::new();
     let mut refused = Vec::new();
     let mut erased = HashSet::new();
-    let has_epochs = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
     for topic in image.topics().iter() {
         let next = |(index, state): (i32, &PartitionImage)| {
             let log = old.log(topic.id(), index).unwrap_or(&none);
@@ -62,7 +59,7 @@ pub(super) fn combine(image: &Image, old: &Cut, confirmed_ms: i64, replies: Vec<
             if log.is_better_than(&update) {
                 set_back.push(format!("{}-{index}", topic.name()));
             }
-            update.log.leader_epoch = has_epochs.then_some(state.leader_epoch);
+            update.log.leader_epoch = Some(state.leader_epoch);
             apply(log, update, &mut erased)
         };
         let partitions = (0..).zip(topic.partitions()).map(next).collect();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strandline_env::BackoffOptions;
 use strandline_metadata::{BucketRecord, Image, Metadata};
 use strandline_node::call::Refusal;
 use strandline_node::history_messages::TakenCut;
@@ -68,18 +69,22 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
     };
     let clock = &own.host.clock;
     let mut began = clock.instant();
-    let mut longest = Duration::MAX;
+    let mut failures = 0_u32;
     let mut deletions = 0;
     loop {
-        let delay = interval(&own.host.config.get()).min(longest);
+        let longest = interval(&own.host.config.get());
+        let delay = match failures {
+            0 => longest,
+            _ => BackoffOptions::doubling(RETRY_DELAY, longest).delay(failures),
+        };
         let remaining = delay.saturating_sub(clock.since(began));
         // A long interval may be shortened in the meantime.
         let woken = clock.timeout(remaining.min(MAX_SLEEP), async {
             tokio::select! {
                 () = own.demanded.notified() => {}
                 // A disk does not shorten the delay after a failure.
-                () = own.host.until_cut_is_needed(), if longest == Duration::MAX => {}
-                () = until_deletion(&brokers, deletions, began), if longest == Duration::MAX => {}
+                () = own.host.until_cut_is_needed(), if failures == 0 => {}
+                () = until_deletion(&brokers, deletions, began), if failures == 0 => {}
             }
         });
         if woken.await.is_err() && remaining > MAX_SLEEP {
@@ -95,12 +100,14 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
                 let _ = demand.send(result);
             }
         }
-        (began, longest) = match tick {
-            Tick::Done => (began, Duration::MAX),
-            Tick::Failed if longest == Duration::MAX => (clock.instant(), RETRY_DELAY),
-            Tick::Failed => (clock.instant(), delay * 2),
+        match tick {
+            Tick::Done => failures = 0,
+            Tick::Failed => {
+                began = clock.instant();
+                failures = failures.saturating_add(1);
+            }
             Tick::Rebuilt => return,
-        };
+        }
     }
 }
 

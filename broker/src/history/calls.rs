@@ -15,27 +15,27 @@ use crate::broker::Broker;
 
 strandline_node::calls! {
     /// Lists the partitions that wait for a restore.
-    pub(crate) Waiting -> Vec<history_messages::Waiting>, Peer "waiting";
+    pub(crate) Waiting -> Vec<history_messages::Waiting>, "waiting_partitions";
     /// Lets them continue from the bucket.
-    pub(crate) GiveConsent(RestoreConsent) -> (), Peer "consent";
+    pub(crate) GiveConsent(RestoreConsent) -> (), "restore_consent";
     /// Makes the exporter take a cut.
-    pub(crate) DemandCut -> TakenCut, Peer "take_cut";
+    pub(crate) DemandCut -> TakenCut, "exporter_cut";
     /// Makes the exporter remove a kept cut.
-    pub(crate) RemoveCut(u64) -> (), Peer "purge_cut";
+    pub(crate) RemoveCut(u64) -> (), "exporter_purge_cut";
     /// Reports where these replicas start.
-    pub(crate) ReplicaStarts(Vec<(TopicId, i32)>) -> Vec<Option<(Offset, Offset)>>, Peer "starts";
+    pub(crate) ReplicaStarts(Vec<(TopicId, i32)>) -> Vec<Option<(Offset, Offset)>>, "replica_starts";
     /// Counts the records of a topic's led partitions that only the bucket has.
-    pub(crate) OnlyInBucket(TopicId) -> i64, Peer "only_in_bucket";
+    pub(crate) OnlyInBucket(TopicId) -> i64, "only_in_bucket";
     /// Reports where the disks and compaction have come in a topic's led partitions.
-    pub(crate) CompactedStarts(TopicId) -> Vec<Starts>, Peer "compacted_starts";
+    pub(crate) CompactedStarts(TopicId) -> Vec<Starts>, "compacted_starts";
     /// Reports whether a topic's led partitions have files of a table.
-    pub(crate) HasTableFiles(TopicId) -> bool, Peer "has_table_files";
+    pub(crate) HasTableFiles(TopicId) -> bool, "has_table_files";
     /// Lists the partitions of a deleted topic whose logs the broker still keeps.
-    pub(crate) KeptLogs(TopicId) -> Vec<i32>, Peer "kept_logs";
+    pub(crate) KeptLogs(TopicId) -> Vec<i32>, "kept_logs";
     /// Lists the consumer groups that have reached one of these offsets of a topic's partitions.
-    pub(crate) GroupsAt((String, Vec<(i32, Offset)>)) -> Vec<String>, Peer "groups_at";
+    pub(crate) GroupsAt((String, Vec<(i32, Offset)>)) -> Vec<String>, "groups_at";
     /// Returns a leader's producer snapshot at an offset of its local log.
-    pub(crate) Producers((TopicId, i32, Offset)) -> Vec<u8>, Peer "producers";
+    pub(crate) Producers((TopicId, i32, Offset)) -> Vec<u8>, "producer_snapshot";
 }
 
 /// A leader's part of the reply to [`CompactedStarts`].

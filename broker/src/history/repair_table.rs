@@ -14,12 +14,6 @@ const MAX_LISTED: usize = 1000;
 
 /// Starts the repair, and returns without waiting for it.
 pub(crate) fn start(broker: &Broker, request: &RepairTable) -> Result<Vec<Repairing>, Refusal> {
-    // An older leader would ignore it.
-    if request.must_start_over && !broker.config.get().dynamic().may_compact_tables {
-        return Err(Refusal::Invalid(
-            "--start-over needs feature level 3: see docs/operations/upgrade.md".to_owned(),
-        ));
-    }
     let RepairTable {
         id,
         must_rewrite,

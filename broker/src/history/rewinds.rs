@@ -23,7 +23,7 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
 strandline_node::calls! {
     /// Makes a broker's coordinators apply the rewinds, and answer for the rewound partitions.
-    pub(crate) Settle(Request) -> Reply, Peer "settle";
+    pub(crate) Settle(Request) -> Reply, "settle_rewinds";
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -126,7 +126,6 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
     let iceberg = (
         leaders.len(),
         ours.strandline.table_catalog_commit_interval_ms,
-        ours.dynamic().may_compact_tables,
     );
     let after = Consequences {
         is_compacted: config.cleanup_policy.compact,
@@ -150,7 +149,7 @@ fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
     let prices = broker.replicas.tier()?.prices();
     Some(TableCost {
         fees: prices.requests(writes, reads),
-        prices: Some(price_list(prices)),
+        prices: price_list(prices),
         partitions: all.len(),
         delay_ms,
     })

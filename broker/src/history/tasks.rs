@@ -7,10 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_env::Shutdown;
 use strandline_hosting::tiering::leaving::{self, Leaving};
-use strandline_metadata::{
-    BrokerDefaultsRecord, HISTORY_LEVEL, Image, METADATA_VERSION, REWIND_LEVEL,
-};
-use strandline_node::exported_image::own_retention;
+use strandline_metadata::{BrokerDefaultsRecord, Image};
 use strandline_node::location;
 use strandline_telemetry::data_log;
 use strandline_types::{BrokerId, Offset, Retention};
@@ -71,29 +68,12 @@ async fn check_lifecycle(broker: &Broker) {
     }
 }
 
-/// Registers this broker's default retention, and warns when the brokers' defaults differ (H-2).
+/// Warns when the brokers' default retentions differ (H-2).
 async fn compare_retention(broker: &Broker) {
-    let own = own_retention(&broker.config.get());
     let mut images = broker.metadata.subscribe();
     let mut known = Vec::new();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
-        let registered = image
-            .cluster()
-            .broker(broker.node_id)
-            .filter(|registration| registration.epoch == broker.broker_epoch);
-        // The level may have been raised after the registration.
-        if image.features().level(METADATA_VERSION) >= HISTORY_LEVEL
-            && registered.is_some_and(|registration| registration.retention != Some(own))
-            && broker
-                .metadata
-                .set_retention(broker.node_id, own)
-                .await
-                .is_err()
-        {
-            broker.clock.sleep(RETRY_DELAY).await;
-            continue;
-        }
         let defaults: Vec<_> = image.default_retentions().collect();
         if defaults != known {
             warn_of_differences(&image, &defaults);
@@ -116,11 +96,9 @@ async fn compare_defaults(broker: &Broker) {
         let registered = image.cluster().broker(broker_id);
         let entries = registered.iter().flat_map(|own| &own.defaults);
         defaults.extend(entries.filter(|entry| location::is_claim(entry)).cloned());
-        // The level may have been raised after the registration.
-        let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
-            && registered.is_some_and(|registration| {
-                registration.epoch == broker.broker_epoch && registration.defaults != defaults
-            });
+        let is_news = registered.is_some_and(|registration| {
+            registration.epoch == broker.broker_epoch && registration.defaults != defaults
+        });
         let record = BrokerDefaultsRecord {
             broker_id,
             defaults,

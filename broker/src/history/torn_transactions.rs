@@ -12,11 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strandline_env::{Backoff, BackoffOptions};
 use strandline_hosting::Partition;
 use strandline_log::{IMPORTED_PRODUCER, ProducerEntry};
-use strandline_metadata::{
-    Image, METADATA_VERSION, RewindReport, TORN_LEVEL, TornCommits, TornRecord,
-};
+use strandline_metadata::{Image, RewindReport, TornCommits, TornRecord};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_telemetry::Throttle;
 use strandline_types::{Offset, ProducerId, TRANSACTION_STATE_TOPIC, TopicId};
@@ -29,7 +28,7 @@ use search::{Lost, Marker, Search};
 
 /// A new leader needs a moment after the metadata has named it.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_secs(30);
+const BACKOFF: BackoffOptions = BackoffOptions::doubling(MIN_PAUSE, Duration::from_secs(30));
 /// A coordinator may have to read its whole log.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// After this time, the coordinators have forgotten the producers of before the rewind.
@@ -40,7 +39,7 @@ static FAILURES: Throttle = Throttle::new(60_000);
 
 strandline_node::calls! {
     /// Asks a broker's transaction coordinators which commits they still know.
-    pub(crate) Recall(Request) -> Memory, Peer "recall";
+    pub(crate) Recall(Request) -> Memory, "recall_commits";
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -65,7 +64,7 @@ pub(crate) async fn answer(broker: &Broker, request: Request) -> Result<Memory, 
 pub(super) async fn list_torn(broker: &Broker) {
     let mut images = broker.metadata.subscribe();
     let mut lists = Lists::default();
-    let mut pause = MIN_PAUSE;
+    let mut backoff = Backoff::new(BACKOFF);
     let is_recent = |image: &Arc<Image>| {
         let stamp = last_stamp(image);
         stamp > 0 && broker.clock.now_ms() - stamp < MAX_AGE_MS
@@ -75,15 +74,19 @@ pub(super) async fn list_torn(broker: &Broker) {
         let image = Arc::clone(&images.borrow_and_update());
         lists.check_led(broker, &image).await;
         lists.store(broker, &image).await;
-        pause = match broker.clock.timeout(pause, images.changed()).await {
+        match broker
+            .clock
+            .timeout(backoff.next_delay(), images.changed())
+            .await
+        {
             Ok(Err(_)) => return,
-            Ok(Ok(())) => MIN_PAUSE,
-            Err(_) => MAX_PAUSE.min(pause * 2),
-        };
+            Ok(Ok(())) => backoff.reset(),
+            Err(_) => {}
+        }
     }
 }
 
-/// This broker's results. Below the feature level, the metadata cannot keep them.
+/// This broker's results, until the metadata has them.
 #[derive(Debug, Default)]
 struct Lists {
     made: HashMap<(TopicId, i32), TornRecord>,
@@ -173,9 +176,6 @@ impl Lists {
 
     /// Moves the results to the metadata. After a failure, they stay for the next round.
     async fn store(&mut self, broker: &Broker, image: &Image) {
-        if image.features().level(METADATA_VERSION) < TORN_LEVEL {
-            return;
-        }
         self.made.retain(|key, list| {
             let stored = image.rewind_history().torn(key.0, key.1);
             image.topics().by_id(key.0).is_some()

@@ -29,7 +29,7 @@ pub(crate) fn unexported(kept: &KeptTopicRecord, config: &BrokerConfig) -> Optio
     } else if !topic.remote_storage_enable && !topic.cleanup_policy.compact {
         Some("it was neither tiered nor compacted")
     } else if kept.holders.is_empty() {
-        Some("it was deleted below feature level 3")
+        Some("the release that deleted it did not keep its logs")
     } else {
         Some(
             "remote.log.copy.disable or the settings of the recovery catalogue have kept them out of the bucket",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use strandline_hosting::Obstacle;
-use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL};
+use strandline_metadata::Image;
 use strandline_node::history_messages::Waiting;
 use strandline_recovery::{Content, Cut};
 use strandline_types::{BrokerId, TopicPartition};
@@ -38,11 +38,7 @@ pub(crate) async fn awaiting_lost_brokers(broker: &Broker, gone: &[BrokerId]) ->
 pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
     let cluster = image.cluster();
     let mut all = Vec::new();
-    let topics = image
-        .topics()
-        .iter()
-        .filter(|_| image.features().level(METADATA_VERSION) >= REWIND_LEVEL);
-    for topic in topics {
+    for topic in image.topics().iter() {
         for (index, partition) in (0..).zip(topic.partitions()) {
             let rewind = image
                 .rewind_history()

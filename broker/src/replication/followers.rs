@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_config::BrokerSettings;
-use strandline_env::Shutdown;
+use strandline_env::{BackoffOptions, Shutdown};
 use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
     Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, work,
@@ -164,8 +164,7 @@ impl Fetcher {
     /// Fetches until the fetcher must move to other threads.
     async fn fetch_until_move(&mut self) {
         let clock = self.broker.clock.clone();
-        let mut backoff = FIRST_BACKOFF;
-        let mut is_unreachable = false;
+        let mut failures = 0_u32;
         loop {
             let next = self.update_positions();
             if self.session.positions().is_empty() {
@@ -182,8 +181,7 @@ impl Fetcher {
             };
             match result {
                 Ok(Some(response)) if self.session.handle_response(&response) => {
-                    backoff = FIRST_BACKOFF;
-                    is_unreachable = false;
+                    failures = 0;
                     let best = Place::EventLoop.after_response(records_bytes(&response));
                     self.apply(response).await;
                     if self
@@ -199,7 +197,8 @@ impl Fetcher {
                     for partition in self.candidates.all() {
                         Follower::of(partition).stop_serving_consumers(self.leader);
                     }
-                    if !std::mem::replace(&mut is_unreachable, true) {
+                    failures = failures.saturating_add(1);
+                    if failures == 1 {
                         self.broker
                             .leaving_brokers
                             .mark_unreachable(self.leader, clock.instant());
@@ -207,6 +206,8 @@ impl Fetcher {
                     let max_backoff = settings.settings.replica_fetch_backoff_ms;
                     let max_backoff = millis_or_zero(max_backoff);
                     let max_backoff = max_backoff.max(FIRST_BACKOFF);
+                    let backoff =
+                        BackoffOptions::doubling(FIRST_BACKOFF, max_backoff).delay(failures);
                     // Warn only after repeated failures, because another broker soon takes over
                     // from a dead leader.
                     if backoff >= max_backoff
@@ -215,7 +216,6 @@ impl Fetcher {
                         tracing::warn!(leader = %self.leader, %error, suppressed, "cannot fetch from a leader");
                     }
                     let _ = clock.timeout(backoff, self.led.changed()).await;
-                    backoff = (backoff * 2).min(max_backoff);
                 }
             }
         }

@@ -17,6 +17,7 @@ use crate::cluster::links::Links;
 use crate::observability::health::Node;
 use crate::observability::http::HttpState;
 use crate::server::error::ServerError;
+use crate::server::floor::OpenedNode;
 use crate::server::formation::Gate;
 use crate::server::joining_access;
 use crate::server::metadata::{TaskContext, open_metadata};
@@ -63,8 +64,15 @@ impl ControllerNode {
             shutdown: &self.shutdown,
         };
         let health = &self.http.0.health;
+        let opened = async {
+            let metadata =
+                open_metadata(&live, self.socket, &security, &gate, health, context).await?;
+            let node = OpenedNode::new(&live, &metadata, health, &self.clock);
+            node.await_floor_as_controller().await?;
+            Ok::<_, ServerError>(metadata)
+        };
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, &security, &gate, health, context) => opened?,
+            opened = opened => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());

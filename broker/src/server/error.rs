@@ -138,9 +138,9 @@ pub(crate) enum ServerError {
     /// The node starts again, and first rebuilds this cluster, or the one of its unfinished rebuild.
     #[error("the cluster must be rebuilt from the bucket")]
     MustRebuild(Option<String>),
-    /// The node starts again, and reads its settings with the other meaning.
-    #[error("the cluster has another strandline.settings.version")]
-    OtherSemantics,
+    /// The caller reports the objections of the node's settings.
+    #[error("the node's settings have another meaning in this cluster")]
+    OlderCluster,
     #[error("metadata.log.dir and log.dirs name the same directory, {}: give the metadata a directory of its own", .0.display())]
     SharedDirectory(PathBuf),
     #[error("cannot rebuild the cluster from the bucket (strandline.instance.disks.enable): {0}")]

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use strandline_bucket::Bucket;
-use strandline_config::{BrokerConfig, Semantics};
+use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_metadata::{
     FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
@@ -139,8 +139,6 @@ pub(super) struct Gate {
     clock: Clock,
     state: Mutex<State>,
     has_passed: AtomicBool,
-    /// Whether `may_stay` has looked at the bucket.
-    has_looked: AtomicBool,
     lacks_authorizer: bool,
     lines: Throttle,
 }
@@ -152,7 +150,6 @@ impl Gate {
             lacks_authorizer: joining_access::is_new_and_open(&config),
             config,
             clock: clock.clone(),
-            has_looked: AtomicBool::new(false),
             state: Mutex::default(),
             lines: Throttle::new(REPEATED_LINE_INTERVAL_MS),
         })
@@ -213,14 +210,16 @@ impl Gate {
     pub(super) async fn abort_error(&self) -> ServerError {
         match self.state.lock().await.last.clone() {
             Some(Verdict::Rebuild(id)) => ServerError::MustRebuild(Some(id)),
-            None | Some(Verdict::Form | Verdict::Wait(_)) => ServerError::OtherSemantics,
-            Some(Verdict::Refuse(_)) => ServerError::NeedsRebuild(
-                self.config
-                    .strandline
-                    .cluster_id
-                    .clone()
-                    .unwrap_or_default(),
-            ),
+            // Only the two verdicts that name a cluster end a start.
+            None | Some(Verdict::Refuse(_) | Verdict::Form | Verdict::Wait(_)) => {
+                ServerError::NeedsRebuild(
+                    self.config
+                        .strandline
+                        .cluster_id
+                        .clone()
+                        .unwrap_or_default(),
+                )
+            }
         }
     }
 
@@ -361,14 +360,7 @@ impl Gate {
 
 impl FormationGate for Gate {
     fn check(&self, minority_entry: Option<u64>, may_form: bool) -> BoxFuture<'_, Permit> {
-        Box::pin(async move {
-            let is_legacy = self.config.semantics == Semantics::Legacy;
-            match self.permit(minority_entry, may_form).await {
-                // A new cluster never gets the legacy meaning.
-                Permit::Continue if is_legacy && may_form => Permit::Abort,
-                permit => permit,
-            }
-        })
+        Box::pin(self.permit(minority_entry, may_form))
     }
 
     fn removed_voters(&self) -> BoxFuture<'_, Vec<VoterAddress>> {
@@ -387,25 +379,6 @@ impl FormationGate for Gate {
 
     fn lacks_authorizer(&self) -> bool {
         self.lacks_authorizer
-    }
-
-    /// A voter with the legacy meaning stays only if the bucket may hold its lost cluster.
-    fn may_stay(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async {
-            if self.config.semantics == Semantics::Kafka
-                || self.has_looked.swap(true, Ordering::Relaxed)
-            {
-                return true;
-            }
-            // The other voters need this one's status to reach the same result.
-            self.clock.sleep(PAUSE).await;
-            if self.has_passed.load(Ordering::Relaxed) {
-                return false;
-            }
-            let mut state = self.state.lock().await;
-            let silent = self.clock.timeout(LONG_TIMEOUT, self.silent(&mut state));
-            !matches!(silent.await, Ok(Ok(silent)) if silent.is_empty())
-        })
     }
 }
 

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use strandline_config::{BrokerConfig, LiveConfig, Semantics};
+use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, OpenError, PeerEncryption,
-    SETTINGS_VERSION, clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
+    clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
 };
 use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
@@ -56,11 +56,7 @@ pub(super) async fn open_metadata(
     let mut options = MetadataOptions::new(config.metadata_log_dir.clone(), node_id, validator);
     options.cluster_id.clone_from(&config.strandline.cluster_id);
     options.bootstrap_features = features::bootstrap();
-    if config.semantics == Semantics::Legacy {
-        options
-            .bootstrap_features
-            .retain(|feature| feature.0 != SETTINGS_VERSION);
-    }
+    options.refuses_older_cluster = !config.older_cluster_objections.is_empty();
     options.clock = clock.clone();
     reject_foreign_metadata(&config)?;
     // A cluster member can recover its metadata from the other nodes.
@@ -80,7 +76,7 @@ pub(super) async fn open_metadata(
         options.gate = Some(Arc::clone(gate) as _);
         let metadata = match Metadata::open_in_cluster(options, cluster).await {
             Err(OpenError::NotFormed) => return Err(gate.abort_error().await),
-            Err(OpenError::OtherSettingsVersion) => return Err(ServerError::OtherSemantics),
+            Err(OpenError::OlderCluster) => return Err(ServerError::OlderCluster),
             Err(OpenError::NoAuthorizer) => return Err(ServerError::NoAuthorizer),
             opened => opened?,
         };
@@ -89,15 +85,17 @@ pub(super) async fn open_metadata(
         }
         metadata
     } else {
-        Metadata::open(options).await?
+        match Metadata::open(options).await {
+            Err(OpenError::OlderCluster) => return Err(ServerError::OlderCluster),
+            opened => opened?,
+        }
     };
-    // 0.3.3 has created the cluster after this version had marked the empty directory.
-    if config.semantics == Semantics::Kafka
-        && features::semantics(&metadata.image()) == Semantics::Legacy
-    {
-        metadata.shutdown().await;
-        return Err(ServerError::OtherSemantics);
-    }
+    let follower = metadata.clone();
+    tasks.spawn_until("follow the reading of the settings", shutdown, async move {
+        if let Err(error) = follower.follow_reading().await {
+            tracing::warn!(%error, "cannot mark the metadata directory: the next start still refuses the settings that the cluster used to ignore");
+        }
+    });
     security.tls.check_principals(Admission {
         authorization: Arc::clone(&security.authorization),
         images: metadata.subscribe(),
@@ -115,11 +113,7 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
             .iter()
             .any(|log_dir| real(log_dir) == real(dir))
     {
-        return Err(match config.semantics {
-            // No broker of an older cluster can have started with these settings.
-            Semantics::Legacy if has_no_metadata(dir) => ServerError::OtherSemantics,
-            Semantics::Legacy | Semantics::Kafka => ServerError::SharedDirectory(real(dir)),
-        });
+        return Err(ServerError::SharedDirectory(real(dir)));
     }
     if has_unfinished_rebuild(dir) {
         return Err(match config.strandline.instance_disks_enable {

@@ -1,12 +1,12 @@
 //! Asks whether an empty node belongs to a cluster that 0.3.3 or older created.
 //!
-//! The node would also learn that when it joins or rebuilds the cluster. But the settings that such a
-//! cluster ignores may keep the node from getting that far.
+//! The node would also learn that when it joins or rebuilds the cluster. But a line that such a cluster has
+//! ignored may lead the node elsewhere, for example into a new cluster of its own. Rule: U-1.
 
 use strandline_commands::has_lost_older_cluster;
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_metadata::has_legacy_quorum;
+use strandline_metadata::has_older_quorum;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 
@@ -16,7 +16,7 @@ use crate::server::metadata::cluster_options;
 use crate::server::security::open_security;
 use crate::server::tls::open_tls;
 
-/// Returns `true` if a voter or the bucket in `config`, which has the legacy meaning, confirms that meaning.
+/// Returns `true` if a voter or the bucket shows such a cluster. `config` lacks the ignored lines.
 pub(crate) fn is_in_older_cluster(config: &BrokerConfig) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -46,5 +46,5 @@ async fn ask(config: &BrokerConfig) -> Option<bool> {
         &tasks,
         &shutdown,
     );
-    Some(has_legacy_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)
+    Some(has_older_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)
 }

@@ -42,6 +42,7 @@ use crate::server::bucket_check;
 use crate::server::damaged_logs::Unloaded;
 use crate::server::error::ServerError;
 use crate::server::first_start;
+use crate::server::floor::OpenedNode;
 use crate::server::formation::Gate;
 use crate::server::housekeeping;
 use crate::server::logs::open_logs;
@@ -113,14 +114,27 @@ pub(crate) async fn open(
     };
     let metadata =
         open_metadata(&live, sockets.controller, &security, gate, health, context).await?;
+    let is_replay = replay.is_some();
+    let client_metadata = ClientMetadata::new(&metadata, replay);
+    let io = pool("io", Parallelism::get().io_threads, 64)?;
+    let network = network(
+        &live,
+        &client_metadata,
+        network_metrics,
+        &security,
+        &clock,
+        &io,
+    );
+    let node = OpenedNode::new(&live, &metadata, health, &clock);
+    node.await_floor_as_broker(sockets.clients, &network, &security)
+        .await?;
     let config = live.get();
     let cluster_id = metadata.cluster_id().to_owned();
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
-    let tier = if replay.is_some() { None } else { own_tier()? };
-    let client_metadata = ClientMetadata::new(&metadata, replay);
+    let tier = if is_replay { None } else { own_tier()? };
     let storage = Storage::new(live, &metadata, tier, gate, expects_store);
-    let (host, tail, run, applied) = storage.open(sockets.clients, health, clock, tasks).await?;
-    let network = network(&host, &client_metadata, network_metrics, &security);
+    let opened = storage.open(sockets.clients, health, io, clock, tasks);
+    let (host, tail, run, applied) = opened.await?;
     let (ids, share_states, groups, markers, transactions) =
         coordinators(&host, &client_metadata, &security, shutdown);
     let broker = Arc::new(Broker {
@@ -208,6 +222,7 @@ impl<'a> Storage<'a> {
         self,
         clients: &[BoundListener],
         health: &Health,
+        io: Pool,
         clock: Clock,
         tasks: Tasks,
     ) -> Result<(Host, Arc<TailBudget>, Run, watch::Sender<i64>), ServerError> {
@@ -219,7 +234,6 @@ impl<'a> Storage<'a> {
             expects_store,
         } = self;
         let config = live.get();
-        let io = pool("io", Parallelism::get().io_threads, 64)?;
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
         let (bucket, (log_dirs, tail, failed)) = tokio::try_join!(
@@ -313,27 +327,29 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
 }
 
 fn network(
-    host: &Host,
+    live: &Arc<LiveConfig>,
     client_metadata: &ClientMetadata,
     metrics: NetworkMetrics,
     security: &NodeSecurity,
+    clock: &Clock,
+    io: &Pool,
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
         scram: Arc::new(StoredUsers {
             metadata: client_metadata.clone(),
-            clock: host.clock.clone(),
+            clock: clock.clone(),
         }),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };
     Arc::new(Network::new(
-        Arc::clone(&host.config),
-        host.clock.clone(),
+        Arc::clone(live),
+        clock.clone(),
         metrics,
         open_file_limit(),
         security,
-        host.io.clone(),
+        io.clone(),
     ))
 }
 

@@ -187,7 +187,7 @@ impl SplitBrainCheck<'_> {
                     .map_or(0, |writer| writer.number),
                 cut: None,
             };
-            heartbeats::next_number(self.metadata, request).await?;
+            self.metadata.next_heartbeat(request).await?;
             let (cut, confirmed_ms) = old.map_or((0, 0), |beat| (beat.cut, beat.confirmed_ms));
             let heartbeat = Heartbeat {
                 cut,

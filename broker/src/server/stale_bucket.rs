@@ -4,7 +4,7 @@
 //! checks compare the location with the newest cut that the metadata knows. A node with a changed
 //! `strandline.store.url`, account or endpoint refuses a stale location. Any other serves, and waits for the cut.
 
-use strandline_metadata::{HEARTBEAT_LEVEL, Image, KnownCut, METADATA_VERSION};
+use strandline_metadata::{Image, KnownCut};
 use strandline_node::location;
 use strandline_recovery::{BrokerRun, Catalogue, RecoveryError, find_short_chain};
 use strandline_tiering::AcceptedLoss;
@@ -182,14 +182,10 @@ pub(super) async fn note_lost_bucket(
     };
     let is_same_url = known.url == node.config.store_url;
     let cut = image.export().cut.map_or(0, |cut| cut.number);
-    // Below this level, the metadata does not know whether the cluster has a cut.
-    let expects_cuts = cut > 0
-        || image.features().level(METADATA_VERSION) < HEARTBEAT_LEVEL
-            && node.config.strandline.recovery_interval_ms > 0;
     let catalogue = node.catalogue();
     // A copy, even an unfinished one, has partitions. Before the first cut, only the runs tell the
     // bucket of a young cluster from a lost one.
-    if (is_same_url && expects_cuts || !has_run)
+    if (is_same_url && cut > 0 || !has_run)
         && catalogue.newest_from(cut).await?.is_none()
         && catalogue.numbers().await?.is_empty()
         && (cut > 0 || recorded_runs(node, &catalogue).await?.is_empty())

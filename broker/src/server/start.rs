@@ -55,7 +55,7 @@ async fn rebuild(
         tokio::task::spawn_blocking(|| strandline_commands::rebuild_at_start(config, cluster));
     match rebuilt.await {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(NotRebuilt::OtherSemantics)) => Err(ServerError::OtherSemantics),
+        Ok(Err(NotRebuilt::OlderCluster)) => Err(ServerError::OlderCluster),
         Ok(Err(NotRebuilt::Failed(why))) => Err(ServerError::Rebuild(why)),
         Err(error) => Err(ServerError::Rebuild(error.to_string())),
     }

@@ -133,7 +133,7 @@ impl Store {
         options.delete_grace_ms = ours.tier_delete_delay_ms;
         if let Some(path) = ours.store_prices_file.clone() {
             let listed = options.prices;
-            let prices = strandline_env::text::read_file(&path)
+            let prices = strandline_env::text::read_commented_file(&path)
                 .and_then(|text| listed.overridden_by(&text).map_err(std::io::Error::other));
             options.prices = prices.map_err(|source| ServerError::Prices { path, source })?;
         }

@@ -158,13 +158,9 @@ impl Queue {
     }
 
     /// Returns the offsets below [`Self::retained_start`] that an undo may bring back (H-13).
-    pub(crate) fn hidden(&self, image: &strandline_metadata::Image) -> std::ops::Range<Offset> {
-        use strandline_metadata::{METADATA_VERSION, REWIND_LEVEL};
+    pub(crate) fn hidden(&self) -> std::ops::Range<Offset> {
         let stored = self.partition.log.start().stored_offset();
         let start = self.retained_start();
-        match stored < start && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
-            true => stored..start,
-            false => start..start,
-        }
+        stored.min(start)..start
     }
 }

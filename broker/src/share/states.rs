@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_env::Clock;
+use strandline_env::{Backoff, BackoffOptions, Clock};
 use strandline_metadata::Metadata;
 use strandline_share::{ShareKey, StateError, StateReply, StateRequest, StateSummary};
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC};
@@ -15,11 +15,12 @@ use crate::coordinators::{ShareCoordinators, coordinator_of};
 
 strandline_node::calls! {
     /// Executes requests on their coordinators, and returns the replies in order.
-    pub(crate) ShareRequests(Vec<Routed>) -> Vec<StateReply>, ShareState;
+    pub(crate) ShareRequests(Vec<Routed>) -> Vec<StateReply>, "share_state";
 }
 
 const RETRY_FOR: Duration = Duration::from_secs(4);
-const MAX_PAUSE: Duration = Duration::from_millis(200);
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_millis(5), Duration::from_millis(200));
 const CALL_TIMEOUT: Duration = Duration::from_secs(12);
 /// One save has at most about 1 MB of JSON.
 const MAX_BUNDLE: usize = 64;
@@ -70,14 +71,13 @@ impl ShareStates {
 
     pub(crate) async fn call_one(&self, key: &ShareKey, request: &StateRequest) -> StateReply {
         let deadline = self.clock.after(RETRY_FOR);
-        let mut pause = Duration::from_millis(5);
+        let mut backoff = Backoff::new(BACKOFF);
         loop {
             let reply = self.attempt(key.clone(), request.clone()).await;
             if reply != Err(StateError::Unavailable) || self.clock.instant() >= deadline {
                 return reply;
             }
-            self.clock.sleep(pause).await;
-            pause = MAX_PAUSE.min(pause * 2);
+            self.clock.sleep(backoff.next_delay()).await;
         }
     }
 

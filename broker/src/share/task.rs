@@ -112,7 +112,7 @@ fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i6
     let group = &queue.key.group_id;
     let limits = settings::limits(&settings::of_group(&broker.config, &broker.image(), group));
     let saved = queue.saved()?;
-    let hidden = queue.hidden(&broker.image());
+    let hidden = queue.hidden();
     let is_unused = now_ms - queue.used_ms.load(Ordering::Relaxed) > IDLE_MS;
     let ticked = queue.with(|machine| {
         machine.limits = limits;

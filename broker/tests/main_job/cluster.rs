@@ -181,5 +181,6 @@ impl Drop for Cluster {
 fn strandline(command: &str) -> Command {
     let mut program = Command::new(env!("CARGO_BIN_EXE_strandline"));
     program.env_clear().arg(command);
+    program.env("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:9");
     program
 }

@@ -180,10 +180,7 @@ fn api_versions() {
                 [
                     ("group.version", 1, 1),
                     ("share.version", 2, 2),
-                    ("strandline.console.version", 1, 1),
-                    ("strandline.defaults.version", 3, 3),
                     ("strandline.metadata.version", 5, 5),
-                    ("strandline.settings.version", 1, 1),
                     ("transaction.version", 2, 2)
                 ]
             );
@@ -191,7 +188,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                7 * usize::from(version >= 4)
+                4 * usize::from(version >= 4)
             );
         }
     }

@@ -29,7 +29,6 @@ pub(crate) fn plan(model: &mut Model<'_>) {
             to.push(new);
         }
         if to.len() > partition.target().len() {
-            // The commands of release 0.5.0 could not decode another goal.
             model.push(at, &to, Goal::Replicas);
         }
     }

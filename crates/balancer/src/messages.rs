@@ -22,7 +22,6 @@ pub struct Usage {
     /// The replicas on the broker.
     pub replicas: Vec<ReplicaUsage>,
     /// The recent traffic of partitions, including those that the broker no longer has.
-    #[serde(default)]
     pub traffic: Vec<(TopicId, i32, Observed)>,
 }
 

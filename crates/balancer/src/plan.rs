@@ -87,10 +87,8 @@ pub struct Share {
     /// The sum of [`Size::local_bytes`](crate::Size::local_bytes).
     pub local_bytes: u64,
     /// What clients write to and read from the partitions that the broker leads.
-    #[serde(default)]
     pub led_bytes_per_second: u64,
     /// What clients write to the partitions of which the broker has a replica.
-    #[serde(default)]
     pub stored_bytes_per_second: u64,
 }
 
@@ -124,9 +122,7 @@ pub struct Move {
     pub to: Vec<BrokerId>,
     /// Why the planner makes the move.
     pub goal: Goal,
-    /// Whether the move evens out the traffic instead of the number of leaders or replicas. This is
-    /// no goal of its own, because the commands of release 0.4.0 could not decode one.
-    #[serde(default)]
+    /// Whether the move evens out the traffic instead of the number of leaders or replicas.
     pub is_for_traffic: bool,
     /// Whether the move gives a reassignment in progress another target.
     pub is_redirect: bool,

@@ -1,6 +1,6 @@
 //! The environment variables that hold credentials and defaults for a store.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::str::FromStr;
 
@@ -18,6 +18,16 @@ impl Environment {
 
     pub(crate) fn get(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned()
+    }
+
+    pub(crate) fn has_any(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.0.contains_key(*name))
+    }
+
+    /// Returns those of `names` that are set, with their values.
+    pub(crate) fn select(&self, names: &[&str]) -> HashMap<String, String> {
+        let entry = |name: &&str| Some(((*name).to_owned(), self.get(name)?));
+        names.iter().filter_map(entry).collect()
     }
 
     /// Returns whether a variable is true, or `None` if it is not set.

@@ -171,13 +171,6 @@ pub(crate) struct Classified {
 }
 
 impl Classified {
-    /// Returns `true` if STS has refused the credentials with which a role is assumed.
-    fn is_rejected_base(&self) -> bool {
-        self.message.contains(ASSUME_ROLE)
-            && matches!(http_status(&self.message), Some(400 | 403))
-            && element(&self.message, "Code") != Some("Throttling")
-    }
-
     fn find<'e>(error: &'e (dyn StdError + 'static)) -> Option<&'e Self> {
         std::iter::successors(Some(error), |cause| (*cause).source())
             .find_map(|cause| cause.downcast_ref())
@@ -298,10 +291,8 @@ impl BucketError {
     pub(crate) fn may_reject_credentials(&self) -> bool {
         match self.kind {
             BucketErrorKind::Denied => true,
-            // The token service's own failures have a `Classified`. It may reject those that assume a role.
-            BucketErrorKind::Credentials => {
-                Classified::find(&*self.source).is_none_or(Classified::is_rejected_base)
-            }
+            // The token service's own failures have a `Classified`, and the next attempt asks it again.
+            BucketErrorKind::Credentials => Classified::find(&*self.source).is_none(),
             // The response to a HEAD has no code.
             BucketErrorKind::Invalid => self.op == Op::Head,
             _ => false,

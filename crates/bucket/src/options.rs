@@ -1,6 +1,7 @@
 //! Settings of a bucket other than its URL.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use strandline_env::{Background, Clock};
 
@@ -115,8 +116,8 @@ pub struct Role {
     pub external_id: Option<String>,
     /// The name of the session in CloudTrail.
     pub session_name: Option<String>,
-    /// The length of a session. STS checks the value, and defaults to an hour.
-    pub duration_seconds: Option<String>,
+    /// STS checks this value, and defaults to an hour.
+    pub session_length: Option<Duration>,
 }
 
 /// How to reach a GCS bucket (`strandline.store.gcs.*`). Credentials come from

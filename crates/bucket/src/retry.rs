@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use strandline_env::BackoffOptions;
+
 use crate::error::BucketErrorKind;
 
 /// Stores throttle in bursts of several seconds, so throttled requests get more attempts.
@@ -47,12 +49,12 @@ impl RetryPolicy {
     /// number from 0 to 1. It scales the delay to 50-150 % of the mean, so that brokers do not
     /// retry at the same time.
     pub(crate) fn backoff(&self, attempt: u32, jitter: f64) -> Duration {
-        let factor = 2_u32.saturating_pow(attempt.saturating_sub(1).min(16));
-        let mean = self
-            .first_backoff
-            .saturating_mul(factor)
-            .min(self.max_backoff);
-        mean.mul_f64(0.5 + jitter)
+        let options = BackoffOptions {
+            base: self.first_backoff,
+            max: self.max_backoff,
+            jitter: 0.5,
+        };
+        options.jittered_delay(attempt, jitter)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the bucket with in-memory, local-directory and faulty stores.
 
+mod aws_sources;
 mod bare_404;
 mod checksums;
 mod clouds;

@@ -36,8 +36,6 @@ const ECHOES: [&str; 4] = [
 pub(crate) struct Transport {
     pub(crate) client: HttpClient,
     pub(crate) options: ClientOptions,
-    /// Limits each request to the metadata server.
-    pub(crate) metadata_timeout: Option<Duration>,
 }
 
 impl Transport {
@@ -83,11 +81,7 @@ impl Transport {
             None => error,
         })?;
         let client = HttpClient::new(CheckedResponses { inner });
-        Ok(Self {
-            client,
-            options,
-            metadata_timeout: None,
-        })
+        Ok(Self { client, options })
     }
 }
 
@@ -99,11 +93,7 @@ impl HttpConnector for Transport {
         if keys.iter().all(is_same) {
             return Ok(self.client.clone());
         }
-        let timeout = self.metadata_timeout.filter(|_| !is_same(&keys[1]));
-        let options = timeout
-            .into_iter()
-            .fold(options.clone(), ClientOptions::with_timeout);
-        ReqwestConnector::default().connect(&options)
+        ReqwestConnector::default().connect(options)
     }
 }
 
@@ -167,7 +157,8 @@ impl HttpService for CheckedResponses {
     }
 }
 
-fn without_echoes(body: &[u8]) -> String {
+/// Returns an error document without the secrets that it repeats.
+pub(crate) fn without_echoes(body: &[u8]) -> String {
     let mut text = String::from_utf8_lossy(body).into_owned();
     for name in ECHOES {
         if let Some(secret) = element(&text, name) {

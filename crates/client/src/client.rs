@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strandline_env::Clock;
+use strandline_env::{BackoffOptions, Clock};
 use strandline_wire::{Request, StrBytes};
 
 use crate::error::{Error, Result};
 
-const BACKOFF_STEP: Duration = Duration::from_millis(100);
-const MAX_BACKOFF: Duration = Duration::from_millis(500);
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_millis(100), Duration::from_millis(500));
 
 /// Sends requests to the brokers of one cluster.
 pub trait Client: Sync {
@@ -96,7 +96,7 @@ impl Retry {
     pub fn next_pause(&mut self, now: Instant, limit: Duration) -> Option<Duration> {
         self.retries += 1;
         let failing = now.duration_since(*self.since.get_or_insert(now));
-        (failing <= limit).then(|| MAX_BACKOFF.min(BACKOFF_STEP * self.retries))
+        (failing <= limit).then(|| BACKOFF.delay(self.retries))
     }
 }
 

@@ -12,6 +12,7 @@
 
 pub mod acls;
 mod assignors;
+pub mod calls;
 mod client;
 pub mod configs;
 mod error;

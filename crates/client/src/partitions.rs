@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use strandline_node::call::adapter::Fields;
+use strandline_node::call::form::Fields;
 use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
@@ -114,8 +114,8 @@ impl<'a, C: Client> Lookup<'a, C> {
         Ok(found)
     }
 
-    /// Returns the offsets that a read by time may skip, for each partition with a query. Kafka and
-    /// releases up to 0.5.0 ignore the queries, so the read then skips nothing.
+    /// Returns the offsets that a read by time may skip, for each partition with a query. Kafka
+    /// ignores the queries, so the read then skips nothing.
     pub async fn skips(
         &self,
         mut queries: BTreeMap<i32, SkipQuery>,

@@ -11,7 +11,7 @@ use crate::admin::{self, AdminError};
 use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
 use crate::exit::{EXIT_FAILURE, Output, fail, finish, print_error, usage_error};
 use crate::progress::count;
-use crate::settings::{ServerArgs, choose, load, load_with_bucket};
+use crate::settings::{ServerArgs, load, load_for_bucket, load_with_bucket, older_cluster_refusal};
 use crate::{copies, copy_bucket, doctor, format, init, inspect, rebuild, recover, service};
 
 /// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
@@ -81,19 +81,16 @@ fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
     })
 }
 
-/// Rebuilds a cluster into the directories that the settings name for that cluster.
 fn rebuild(args: &RebuildArgs) -> Result<ExitCode, Vec<String>> {
-    let is_older = |config: &_| rebuild::is_older_cluster(config, args.options.cluster.as_deref());
-    let mut choice = choose(&args.settings, Some(&args.options.from))?.legacy_if(is_older)?;
-    loop {
-        let config = choice.loaded().config.clone();
-        if let Err(error) = strandline_node::check_directories(&config) {
-            return Ok(fail(&error));
-        }
-        match rebuild::run(config, &args.options) {
-            Err(rebuild::RebuildError::OtherSemantics) => choice = choice.switch()?,
-            result => return Ok(finish(result)),
-        }
+    let settings = load_for_bucket(&args.settings, &args.options.from)?;
+    let config = settings.loaded.config;
+    if let Err(error) = strandline_node::check_directories(&config) {
+        return Ok(fail(&error));
+    }
+    let refusal = older_cluster_refusal(&config);
+    match rebuild::run(config, &args.options) {
+        Err(rebuild::RebuildError::OlderCluster) => Err(refusal),
+        result => Ok(finish(result)),
     }
 }
 
@@ -102,8 +99,7 @@ fn with_directories(
     settings: &ServerArgs,
     command: impl FnOnce(&BrokerConfig) -> ExitCode,
 ) -> Result<ExitCode, Vec<String>> {
-    let choice = load(settings)?;
-    let config = &choice.loaded().config;
+    let config = &load(settings)?.loaded.config;
     Ok(match strandline_node::check_directories(config) {
         Ok(()) => command(config),
         Err(error) => fail(&error),

@@ -16,7 +16,7 @@ use strandline_node::text::printable;
 use strandline_node::{bucket_options, stop_signal};
 
 use crate::exit::{EXIT_USAGE, Output, finish};
-use crate::settings::{Choice, ServerArgs, load};
+use crate::settings::{ServerArgs, load};
 
 /// A longer detail is cut, because it may quote a whole web page.
 const MAX_DETAIL_CHARS: usize = 600;
@@ -31,13 +31,7 @@ pub(crate) fn run(settings: &ServerArgs, is_json: bool) -> ExitCode {
         }
         findings.lock().push(finding);
     };
-    let choice = load(settings);
-    for objection in choice.iter().flat_map(Choice::objections) {
-        let fix =
-            "Correct the setting, unless the node joins a cluster that 0.3.3 or older created";
-        report(Finding::problem("settings", objection, fix));
-    }
-    let loaded = choice.map(|choice| choice.loaded().clone());
+    let loaded = load(settings).map(|settings| settings.loaded);
     node::check(&loaded).into_iter().for_each(report);
     let config = loaded.as_ref().ok().map(|loaded| &loaded.config);
     let tiered = config.filter(|config| config.settings.remote_log_storage_system_enable);

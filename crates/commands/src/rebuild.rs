@@ -24,5 +24,4 @@ pub(crate) use command::run;
 pub use command::{NotRebuilt, rebuild_at_start};
 pub(crate) use error::RebuildError;
 pub use older_cluster::has_lost_older_cluster;
-pub(crate) use older_cluster::is_older_cluster;
 pub(crate) use options::RebuildOptions;

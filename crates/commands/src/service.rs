@@ -179,8 +179,8 @@ fn become_service(unit: &Unit, offline: &Offline<'_>) -> Result<(), ServiceError
 fn variables(unit: &Unit) -> Result<Vec<(String, String)>, ServiceError> {
     let mut all = unit.environment.clone();
     for path in &unit.environment_files {
-        match strandline_env::text::read_file(path) {
-            Ok(text) => all.extend(unit::parse_environment(&text)),
+        match unit::read_environment(path) {
+            Ok(variables) => all.extend(variables),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => print_error(&format!(
                 "this user cannot read {}, so the command lacks its variables: run it as root to use them",
@@ -305,7 +305,7 @@ impl<'a> Offline<'a> {
 
 /// The loading of the settings reports a faulty file.
 fn data_dir_in(config: &Path) -> Option<String> {
-    let text = strandline_env::text::read_file(config).ok()?;
+    let text = crate::settings::read_properties(config).ok()?;
     let properties = parse_properties(&text).ok()?;
     let last = properties.into_iter().rfind(|line| line.name == DATA_DIR)?;
     Some(last.value.trim().to_owned())

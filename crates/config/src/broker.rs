@@ -5,7 +5,7 @@
 
 pub(crate) mod bootstrap_servers;
 mod derived;
-mod directories;
+pub(crate) mod directories;
 pub(crate) mod kafka_variables;
 pub(crate) mod names;
 pub(crate) mod no_effect;
@@ -20,7 +20,9 @@ use std::sync::Arc;
 
 pub use crate::broker::derived::Machine;
 use crate::broker::derived::{derive, derive_from_cluster};
-use crate::broker::directories::{DATA_DIR, absolute, absolute_url, derive_data_dir, metadata_dir};
+use crate::broker::directories::{
+    DATA_DIR, HasData, absolute, absolute_url, derive_data_dir, metadata_dir,
+};
 use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
 use crate::dynamic_value::{check_dynamic, remove_zero_limits};
@@ -34,9 +36,8 @@ use crate::quorum::read_quorum;
 use crate::reader::{Given, Reader};
 use crate::rules::{check_broker, check_inter_broker_listener};
 use crate::sasl::SaslSettings;
-use crate::semantics::{ReadOptions, Semantics};
 use crate::sources::referenced_logins::{ChangedLogin, ReferencedLogins};
-use crate::sources::{PLACES, Sources};
+use crate::sources::{Merged, PLACES, Sources};
 use crate::ssl::SslSettings;
 use crate::storage_class;
 use crate::strandline::StrandlineSettings;
@@ -86,8 +87,9 @@ pub struct BrokerConfig {
     pub store_url: String,
     /// Host name for advertised listeners that have no host.
     pub host_name: String,
-    /// How the settings were read.
-    pub semantics: Semantics,
+    /// What keeps this node out of a cluster with the [`OlderReading`](crate::OlderReading), as lines for
+    /// the operator. The caller that has read the settings fills it.
+    pub older_cluster_objections: Vec<String>,
     pub(crate) layers: Arc<Layers>,
     logins: Arc<ReferencedLogins>,
 }
@@ -102,31 +104,34 @@ pub struct Loaded {
 }
 
 impl BrokerConfig {
-    /// Merges the sources and resolves all settings for a new cluster. Reports all errors together.
+    /// Merges the sources and resolves all settings for an empty node. Reports all errors together.
     pub fn load(sources: &Sources, machine: &Machine<'_>) -> Result<Loaded, ConfigErrors> {
-        let options = ReadOptions {
-            semantics: Semantics::Kafka,
-            has_data: &|_| false,
-        };
-        let (loaded, errors) = Self::read(sources, machine, options);
+        let (loaded, errors) = Self::read(sources, machine, &|_| false);
         errors.into_result(loaded)
     }
 
-    /// Like [`Self::load`], for any node. If there are errors, use the settings only to find the
-    /// node's directories.
+    /// Like [`Self::load`], for any node. `has_data` says whether an earlier run has left metadata or
+    /// objects in a directory. If there are errors, use the settings only to find the node's directories.
     pub fn read(
         sources: &Sources,
         machine: &Machine<'_>,
-        options: ReadOptions<'_>,
+        has_data: &dyn Fn(&Path) -> bool,
     ) -> (Loaded, ConfigErrors) {
-        let merged = sources.merge(options.semantics);
+        Self::resolve(sources.merge(), machine, has_data)
+    }
+
+    pub(crate) fn resolve(
+        merged: Merged,
+        machine: &Machine<'_>,
+        has_data: HasData<'_>,
+    ) -> (Loaded, ConfigErrors) {
         let mut layers = merged.layers;
         let mut warnings = merged.warnings;
         let mut errors = merged.errors;
         warnings.extend(derive_data_dir(
             &mut layers,
             &machine.current_dir,
-            options,
+            has_data,
             &mut errors,
         ));
         derive(&mut layers, machine);
@@ -163,10 +168,10 @@ impl BrokerConfig {
             metadata_log_dir: metadata_dir(
                 absolute(&settings.metadata_log_dir),
                 &log_dirs,
-                options,
+                has_data,
             ),
             log_dirs,
-            semantics: options.semantics,
+            older_cluster_objections: Vec::new(),
             cache_dir: data_dir.join("cache"),
             data_dir,
             store_url: absolute_url(&machine.current_dir, &strandline.store_url),
@@ -184,10 +189,8 @@ impl BrokerConfig {
                 .0
                 .push(conflict(&[("strandline.http.ssl.enable", &true)], reason));
         }
-        let conflicts = config.share_groups.limits().check_broker();
-        warnings.extend(conflicts.into_iter().map(ConfigWarning::Adjusted));
-        warnings.extend(config.ipv6_warning());
-        let joined = config.joined_lines(&warnings, !errors.0.is_empty(), options);
+        errors.0.extend(config.share_groups.limits().check_broker());
+        let joined = config.joined_lines(&warnings, !errors.0.is_empty(), has_data);
         errors.0.extend(joined);
         (Loaded { config, warnings }, errors)
     }
@@ -198,14 +201,14 @@ impl BrokerConfig {
         &self,
         warnings: &[ConfigWarning],
         has_errors: bool,
-        options: ReadOptions<'_>,
+        has_data: HasData<'_>,
     ) -> Vec<ConfigError> {
         let is_new_place = |name: &str| match name {
-            "log.dir" | "log.dirs" => !self.log_dirs.iter().all(|dir| (options.has_data)(dir)),
+            "log.dir" | "log.dirs" => !self.log_dirs.iter().all(|dir| has_data(dir)),
             "strandline.store.url" if self.store_url.starts_with("file://") => {
-                !(options.has_data)(Path::new(self.store_url.trim_start_matches("file://")))
+                !has_data(Path::new(self.store_url.trim_start_matches("file://")))
             }
-            _ => PLACES.contains(&name) && !(options.has_data)(&self.metadata_log_dir),
+            _ => PLACES.contains(&name) && !has_data(&self.metadata_log_dir),
         };
         let errors = warnings.iter().filter_map(|warning| match warning {
             ConfigWarning::Joined(error @ ConfigError::Joined { name, .. }) => {
@@ -214,18 +217,6 @@ impl BrokerConfig {
             _ => None,
         });
         errors.collect()
-    }
-
-    fn ipv6_warning(&self) -> Option<ConfigWarning> {
-        let clients = self.listeners.iter().map(|listener| &listener.address);
-        let mut all = clients
-            .chain(&self.controller_listener)
-            .chain(&self.http_listener);
-        let address =
-            all.find(|listener| listener.host.is_empty() && self.semantics == Semantics::Legacy)?;
-        Some(ConfigWarning::Legacy(format!(
-            "IPv6 is ignored on '{address}'. Use the host [::] to accept it, or else 0.0.0.0"
-        )))
     }
 
     /// Returns a copy with different dynamic settings. Stored values that are no longer valid are

@@ -27,7 +27,6 @@ use crate::error::{ConfigError, ConfigErrors, ConfigWarning};
 use crate::listeners::supported;
 use crate::sasl::SaslSettings;
 use crate::secrets::is_secret_name;
-use crate::semantics::Semantics;
 use crate::sources::{Merged, Sources};
 use crate::ssl::SslSettings;
 use crate::value::Secret;
@@ -112,7 +111,7 @@ fn merge(sources: &Sources, file: &ClientFile) -> Merged {
     }
     let skips_host_name = file.get(IDENTIFICATION).is_some_and(tls::skips_host_name);
     // A broker's variables and refusals do not apply to a client.
-    let mut merged = sources.merge(Semantics::Legacy);
+    let mut merged = sources.merge_without_kafka_variables();
     // Some names, such as `compression.type`, have other values on a client than on a broker.
     merged.errors.0.retain(|error| match error {
         ConfigError::InvalidValue { name, .. } if name == IDENTIFICATION => !skips_host_name,
@@ -120,6 +119,7 @@ fn merge(sources: &Sources, file: &ClientFile) -> Merged {
             name.starts_with("ssl.") || name.starts_with("sasl.")
         }
         ConfigError::UnknownName { name, .. } => name != NAMED_LOGIN,
+        ConfigError::NotIgnored { .. } => false,
         _ => true,
     });
     merged

@@ -246,15 +246,9 @@ pub enum ConfigWarning {
     /// The setting exists in neither Kafka nor Strandline. It may belong to a plugin.
     #[error("ignored: {0}")]
     Unknown(ConfigError),
-    /// A setting of share groups has an invalid value, with which an older release started.
-    #[error("ignored: {0}")]
-    Invalid(ConfigError),
     /// A line was joined to the previous one, but the value is valid.
     #[error("{0}")]
     Joined(ConfigError),
-    /// Settings of share groups contradict each other.
-    #[error("{0}: using a value that fits instead")]
-    Adjusted(ConfigError),
     /// A `STRANDLINE_…` variable looks as if a container platform had set it.
     #[error(
         "environment variable {variable} matches no setting and was probably set by a container platform: ignored"
@@ -263,9 +257,6 @@ pub enum ConfigWarning {
         /// The variable.
         variable: String,
     },
-    /// A new cluster would apply or refuse the setting.
-    #[error("in a cluster that 0.3.3 or older created: {0}")]
-    Legacy(String),
     /// The user may expect all of the node's data in the log directories.
     #[error("the data directory {} is outside log.dirs: keep it on a durable volume too, because by default it holds the metadata and the bucket (strandline.data.dir)", .0.display())]
     DataApart(PathBuf),

@@ -29,16 +29,8 @@ pub struct DynamicConfigs {
     pub longest_retention: Option<Retention>,
     /// The values that all brokers have for their other defaults that remove data (H-12).
     pub broker_defaults: BTreeMap<String, BTreeSet<String>>,
-    /// Whether the cluster was created with an undo window and the cheap defaults of tiering.
-    pub has_new_defaults: bool,
-    /// Whether it was created with the scrub, the balancing of traffic, and the savings between zones.
-    pub has_second_defaults: bool,
-    /// Whether it was created with offsets that last as long as their records, and a grace period for backfills.
-    pub has_third_defaults: bool,
-    /// Whether the feature level allows compaction in the bucket.
-    pub may_compact_in_bucket: bool,
-    /// Whether it allows a compacted topic to have a table.
-    pub may_compact_tables: bool,
+    /// The settings that keep an older cluster's access closed, until metadata level 5 stores them (U-1).
+    pub implied: BTreeMap<String, String>,
 }
 
 impl fmt::Debug for DynamicConfigs {

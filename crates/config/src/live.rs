@@ -181,14 +181,10 @@ mod tests {
     fn dynamic_settings_are_applied_only_when_they_change() {
         let live = LiveConfig::new(broker_config([""; 0]).unwrap());
         let stored = |partitions: &str| DynamicConfigs {
-            may_compact_in_bucket: false,
-            may_compact_tables: false,
             has_three_brokers: false,
             longest_retention: None,
             broker_defaults: BTreeMap::new(),
-            has_new_defaults: false,
-            has_second_defaults: false,
-            has_third_defaults: false,
+            implied: [].into(),
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -2,6 +2,7 @@
 //!
 //! Comments start with `#` or `!`. A name ends at `=`, `:` or whitespace. A trailing backslash
 //! continues the line. Escapes are supported, including `\uXXXX`.
+//! U+FFFD stands for bytes that the file's reader could not decode, so only a comment may have it.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -44,15 +45,12 @@ pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 /// It stops a wrong file from using up the memory.
 const MAX_PROPERTIES: usize = 20_000;
 const TOO_MANY: &str = "the file has more than 20,000 entries, so it is no file of settings";
+const NOT_UTF8: &str = "the line is not UTF-8: save the file as UTF-8";
 const BAD_ESCAPE: &str = "\\u must be followed by four hexadecimal digits that encode a character";
 
 /// Parses all properties in file order. A name may occur more than once.
 pub fn parse_properties(text: &str) -> Result<Vec<Property>, PropertiesError> {
-    parse_verbatim(text.trim_start_matches(BYTE_ORDER_MARK))
-}
-
-/// Like [`parse_properties`], but a byte order mark is a part of the first name.
-pub(crate) fn parse_verbatim(text: &str) -> Result<Vec<Property>, PropertiesError> {
+    let text = text.trim_start_matches(BYTE_ORDER_MARK);
     let mut properties = Vec::new();
     let mut lines = (1..).zip(natural_lines(text));
     while let Some((number, line)) = lines.next() {
@@ -66,11 +64,13 @@ pub(crate) fn parse_verbatim(text: &str) -> Result<Vec<Property>, PropertiesErro
                 reason: TOO_MANY,
             });
         }
+        check_decoded(rest, number)?;
         let mut logical = String::new();
         let mut joined_secret = None;
         while is_continued(rest) {
             logical.push_str(&rest[..rest.len() - 1]);
             let (next_number, next) = lines.next().unwrap_or_default();
+            check_decoded(next, next_number)?;
             rest = next.trim_start_matches(is_blank);
             // Before a separator, the line only continues the name.
             if joined_secret.is_none()
@@ -90,6 +90,17 @@ pub(crate) fn parse_verbatim(text: &str) -> Result<Vec<Property>, PropertiesErro
         });
     }
     Ok(properties)
+}
+
+/// Fails if the text of this line has a replaced character.
+pub(crate) fn check_decoded(text: &str, line: usize) -> Result<(), PropertiesError> {
+    match text.contains(char::REPLACEMENT_CHARACTER) {
+        true => Err(PropertiesError {
+            line,
+            reason: NOT_UTF8,
+        }),
+        false => Ok(()),
+    }
 }
 
 /// Splits the text at `\n`, `\r` or `\r\n`.
@@ -259,6 +270,15 @@ mod tests {
     }
 
     #[test]
+    fn only_a_comment_may_have_a_replaced_character() {
+        assert_eq!(one("#\u{fffd}\n !\u{fffd}\na=\\uFFFD").1, "\u{fffd}");
+        for text in ["\na=\u{fffd}", "\n\u{fffd}=b", "a=\\\n#\u{fffd}"] {
+            let error = parse_properties(text).unwrap_err();
+            assert_eq!((error.line, error.reason), (2, NOT_UTF8), "{text}");
+        }
+    }
+
+    #[test]
     fn a_file_with_too_many_entries_is_refused() {
         let text = "t,0,1\n".repeat(MAX_PROPERTIES + 1);
         assert_eq!(parse_properties(&text).unwrap_err().reason, TOO_MANY);
@@ -271,7 +291,7 @@ mod tests {
         }
 
         #[test]
-        fn escaped_text_round_trips(name in "[a-z.= :]{1,20}", value in "[^\\r\\n\\\\]{0,40}") {
+        fn escaped_text_round_trips(name in "[a-z.= :]{1,20}", value in "[^\\r\\n\\\\\u{fffd}]{0,40}") {
             let escape = |text: &str| -> String {
                 text.chars().flat_map(|c| match c {
                     '=' | ':' | ' ' | '\t' | '\x0c' | '#' | '!' => vec!['\\', c],

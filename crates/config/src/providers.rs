@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::properties::parse_properties;
+use crate::properties::{check_decoded, parse_properties};
 
 /// Reads a text file.
 pub type ReadFile = fn(&str) -> io::Result<String>;
@@ -64,7 +64,11 @@ impl Providers {
                 last.ok_or("the file has no such key")?.value
             }
             ("DirectoryConfigProvider", Some((path, key))) => {
-                self.read(&format!("{path}/{key}"))?
+                let text = self.read(&format!("{path}/{key}"))?;
+                for (number, line) in (1..).zip(text.lines()) {
+                    check_decoded(line, number).map_err(|error| error.to_string())?;
+                }
+                text
             }
             ("FileConfigProvider" | "DirectoryConfigProvider", None) => {
                 return Err("the form must be ${provider:path:key}".to_owned());

@@ -39,7 +39,6 @@ The broker checks every name and value:
 | Problem | Result |
 |---|---|
 | Invalid value | The broker prints the allowed values and exits with code 2. |
-| Invalid value of a broker setting for share groups | The broker logs a warning and ignores the value. It replaces a value outside its `min` and `max` settings with the nearest limit. |
 | Unknown name in `--set` or in a `STRANDLINE_` variable | The broker exits with code 2. |
 | Unknown `strandline.*` name in the file | The broker exits with code 2. |
 | Any other unknown name in the file | The broker logs a warning and ignores the setting. |
@@ -170,7 +169,7 @@ fn differences(page: &mut String, broker: &[&Setting]) {
             );
         }
     }
-    page.push_str("\nAll topics are tiered by default, except internal topics, and the [compacted topics](retention.md#which-topics-are-tiered) of upgraded clusters.\n");
+    page.push_str("\nAll topics are tiered by default, except internal topics.\n");
     page.push_str("Disabling `strandline.remote.storage.enable` stops uploads for the topics ");
     page.push_str("that inherit it. Their data stays in the bucket.\n");
 }
@@ -180,7 +179,9 @@ fn refused(page: &mut String) {
     page.push_str(
         "A node does not start with these settings, also after `listener.name.<name>.`. ",
     );
-    page.push_str("[Use Kafka's settings](kafka-settings.md#refused-settings) covers tiering plug-ins and older clusters.\n\n");
+    page.push_str(
+        "[Use Kafka's settings](kafka-settings.md#refused-settings) covers tiering plug-ins.\n\n",
+    );
     page.push_str(
         "| Setting | Accepted values besides an empty one | What to do |\n|---|---|---|\n",
     );

@@ -2,8 +2,8 @@
 
 use crate::broker::BrokerConfig;
 use crate::broker::names::{broker_setting, broker_settings};
-use crate::def::{DefaultValue, Setting};
-use crate::safest;
+use crate::def::Setting;
+use crate::safest::{self, UNDO_WINDOW};
 
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 /// Release 0.6.0 treats that setting as a minimum only while a broker registers this name (G-63).
@@ -13,10 +13,8 @@ impl BrokerConfig {
     /// Returns the static values that the broker registers in the metadata.
     pub fn own_defaults(&self) -> Vec<(String, String)> {
         let own = |setting: &Setting| {
-            let is_computed = matches!(setting.default, DefaultValue::Derived(_))
-                && !self.layers.given.contains_key(setting.name);
-            let value = match is_computed {
-                // Such a default depends on the cluster, which a starting broker may not know yet.
+            let is_given = self.layers.given.contains_key(setting.name);
+            let value = match setting.name == UNDO_WINDOW && !is_given {
                 true => String::new(),
                 false => self.layers.static_text(setting.name),
             };
@@ -27,17 +25,10 @@ impl BrokerConfig {
         registered.map(own).chain([marker]).collect()
     }
 
-    /// Returns the longest `strandline.undo.window.ms` of all brokers.
+    /// Returns the longest `strandline.undo.window.ms` of all brokers. For so long, new records are also
+    /// safe from expiry by time, unless their retention is shorter (H-16).
     pub fn undo_window_ms(&self) -> i64 {
-        self.safest_number("strandline.undo.window.ms", self.strandline.undo_window_ms)
-    }
-
-    /// Returns for how long new records are safe from expiry by time, unless their retention is shorter (H-16).
-    pub fn arrival_window_ms(&self) -> i64 {
-        match self.layers.dynamic.has_third_defaults {
-            true => self.undo_window_ms(),
-            false => 0,
-        }
+        self.safest_number(UNDO_WINDOW, self.strandline.undo_window_ms)
     }
 
     /// Returns the longest `offsets.retention.minutes` of all brokers, in ms.

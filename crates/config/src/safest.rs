@@ -9,6 +9,10 @@ use crate::def::Setting;
 use crate::layers::Layers;
 use crate::topic::topic_setting;
 
+/// A broker registers an empty value for the default of this setting. Release 0.6.0 does so too, and would
+/// report the number as a difference between the brokers.
+pub(crate) const UNDO_WINDOW: &str = "strandline.undo.window.ms";
+
 /// Returns `true` if brokers register this broker setting by its name.
 pub(crate) fn is_registered(setting: &Setting) -> bool {
     let in_retention_record = |heir| retention_limit(heir, Retention::UNLIMITED).is_some();
@@ -51,18 +55,17 @@ fn values_of_brokers(setting: &Setting, layers: &Layers) -> Vec<String> {
     let registered = layers.dynamic.broker_defaults.get(name);
     let values = registered.into_iter().flatten();
     values
-        // An empty value stands for a computed default.
-        .map(|value| match value.is_empty() {
-            true => layers.derived.get(name).unwrap_or(value),
-            false => value,
+        .map(|value| match value.is_empty() && name == UNDO_WINDOW {
+            true => setting.default_text().unwrap_or_default(),
+            false => value.as_str(),
         })
         .filter(|value| setting.parse(value).is_ok())
-        .cloned()
+        .map(str::to_owned)
         .collect()
 }
 
 /// Returns the part of `retention` that a topic setting names. Brokers register these two defaults in a
-/// record of their own, which needs a lower feature level.
+/// record of their own.
 fn retention_limit(setting: &Setting, retention: Retention) -> Option<i64> {
     match setting.name {
         "retention.ms" => Some(retention.ms),

@@ -5,21 +5,18 @@ pub(crate) mod referenced_logins;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::broker::bootstrap_servers::BOOTSTRAP_SERVERS;
 use crate::broker::kafka_variables::settings_in;
 use crate::broker::names::{broker_setting, known_names, setting_of, unknown_broker_name};
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::refusals::refusals;
 use crate::broker::unsupported::{KafkaStatus, kafka_status};
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
-use crate::group::share::was_ignored;
 use crate::layers::Layers;
 use crate::listener_overrides::{listener_override, override_of_variable};
-use crate::properties::{BYTE_ORDER_MARK, Property, parse_verbatim};
+use crate::properties::{Property, parse_properties};
 use crate::providers::{Providers, ReadFile, declared_name};
 use crate::reader::{Given, invalid, parse};
 use crate::secrets::HIDDEN;
-use crate::semantics::Semantics;
 use crate::setting_text::without_unit;
 use crate::sources::referenced_logins::{JAAS_CONFIG, ReferencedLogins};
 use crate::variables::{
@@ -65,7 +62,6 @@ pub(crate) struct Merged {
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
     pub(crate) logins: ReferencedLogins,
-    semantics: Semantics,
     /// The last value of each setting that Strandline lacks.
     ignored: BTreeMap<String, Given>,
     providers: Providers,
@@ -76,29 +72,41 @@ pub(crate) struct Merged {
 impl Sources {
     /// Merges the file, the environment and the flags. Validates every value, even if it is
     /// overridden.
-    pub(crate) fn merge(&self, semantics: Semantics) -> Merged {
-        let merged = self.merge_with(BTreeMap::new(), semantics);
+    pub(crate) fn merge(&self) -> Merged {
+        self.merge_with(&self.environment)
+    }
+
+    /// Like [`Self::merge`], but no variable of Kafka's images is a setting. A value can still refer to one.
+    pub(crate) fn merge_without_kafka_variables(&self) -> Merged {
+        self.merge_with(&[])
+    }
+
+    fn merge_with(&self, kafka_variables: &[(String, String)]) -> Merged {
+        let merged = self.merge_once(BTreeMap::new(), kafka_variables);
         // A provider may be declared after its first use.
         match merged.declared.is_empty() {
             true => merged,
-            false => self.merge_with(merged.declared, semantics),
+            false => self.merge_once(merged.declared, kafka_variables),
         }
     }
 
-    fn merge_with(&self, classes: BTreeMap<String, String>, semantics: Semantics) -> Merged {
+    fn merge_once(
+        &self,
+        classes: BTreeMap<String, String>,
+        kafka_variables: &[(String, String)],
+    ) -> Merged {
         let mut merged = Merged {
             providers: Providers {
                 classes,
                 environment: self.environment.clone(),
                 read_file: self.read_file,
             },
-            semantics,
             ..Merged::default()
         };
         if let Some((name, text)) = &self.file {
             merged.file(name, text);
         }
-        merged.kafka_environment(&self.environment);
+        merged.kafka_environment(kafka_variables);
         merged.environment(&self.environment);
         for flag in &self.flags {
             match flag.split_once('=') {
@@ -118,19 +126,12 @@ impl Sources {
 }
 
 impl Merged {
-    fn file(&mut self, file: &str, mut text: &str) {
+    fn file(&mut self, file: &str, text: &str) {
         let origin = |line| Origin::File {
             name: file.to_owned(),
             line,
         };
-        if self.semantics == Semantics::Kafka {
-            text = text.trim_start_matches(BYTE_ORDER_MARK);
-        } else if text.starts_with(BYTE_ORDER_MARK) {
-            self.warn_legacy(format!(
-                "{file}: the line after the byte order mark is ignored"
-            ));
-        }
-        match parse_verbatim(text) {
+        match parse_properties(text) {
             Ok(properties) => {
                 let mut follows_secret = false;
                 for property in properties {
@@ -200,12 +201,7 @@ impl Merged {
     fn kafka_environment(&mut self, variables: &[(String, String)]) {
         for (name, (variable, value)) in settings_in(variables) {
             let origin = Origin::Environment(variable.clone());
-            match self.semantics {
-                Semantics::Kafka => self.set(&name, value.clone(), origin),
-                Semantics::Legacy => self.warn_legacy(format!(
-                    "{origin} is ignored. Use the file or a STRANDLINE_ variable"
-                )),
-            }
+            self.set(&name, value.clone(), origin);
         }
     }
 
@@ -214,20 +210,7 @@ impl Merged {
         let is_tiered = self.layers.static_text("remote.log.storage.system.enable");
         let lacks_store = is_tiered.eq_ignore_ascii_case("true")
             && !self.layers.given.contains_key("strandline.store.url");
-        for refusal in refusals(&self.ignored, lacks_store) {
-            match (self.semantics, refusal) {
-                // The fix for a new cluster, such as another bucket, could harm this one.
-                (Semantics::Legacy, ConfigError::NotIgnored { name, origin, .. }) => self
-                    .warn_legacy(format!(
-                        "{origin}: {name} is ignored. A new cluster refuses it"
-                    )),
-                (_, refusal) => self.errors.0.push(refusal),
-            }
-        }
-    }
-
-    fn warn_legacy(&mut self, text: String) {
-        self.warnings.push(ConfigWarning::Legacy(text));
+        self.errors.0.extend(refusals(&self.ignored, lacks_store));
     }
 
     fn environment(&mut self, variables: &[(String, String)]) {
@@ -277,24 +260,12 @@ impl Merged {
         }
     }
 
-    fn set(&mut self, name: &str, text: String, origin: Origin) {
-        let earlier = self.errors.0.len();
-        self.resolve(name, text, origin);
-        if was_ignored(name) {
-            let errors = self.errors.0.drain(earlier..);
-            self.warnings.extend(errors.map(ConfigWarning::Invalid));
-        }
-    }
-
     /// Resolves the references in a value, and adds it.
-    fn resolve(&mut self, name: &str, text: String, origin: Origin) {
+    fn set(&mut self, name: &str, text: String, origin: Origin) {
         if let Some(provider) = declared_name(name) {
             self.declared
                 .insert(provider.to_owned(), text.trim().to_owned());
             return;
-        }
-        if name == BOOTSTRAP_SERVERS && self.semantics == Semantics::Legacy {
-            return self.warn_legacy(format!("{origin}: {name} is ignored. Only controller.quorum.voters makes the node a part of a quorum"));
         }
         let Some(setting) = setting_of(name) else {
             return self.add(name, Given { text, origin });
@@ -416,7 +387,7 @@ mod tests {
             environment: vec![("AWS_SECRET_ACCESS_KEY".into(), "31337".into())],
             ..Sources::default()
         };
-        let layers = sources.merge(Semantics::Kafka).layers;
+        let layers = sources.merge().layers;
         assert!(!format!("{sources:?} {layers:?}").contains("31337"));
         assert!(format!("{layers:?}").contains("node.id"));
     }

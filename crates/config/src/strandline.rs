@@ -12,13 +12,19 @@ use crate::topic::TOPIC_SETTINGS;
 use crate::value::ConfigType::{Boolean, Long, Password, String as Text};
 use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck, Secret};
 
+/// The setting that keeps a cluster's console off by default.
+pub const CONSOLE_AUTO_ENABLE: &str = "strandline.console.auto.enable";
+pub(crate) const IPV6_ENABLE: &str = "strandline.listeners.ipv6.enable";
+
 settings! {
     /// Typed settings that do not exist in Kafka. Field names omit the `strandline.` prefix and use
     /// `_` in place of `.`.
     pub struct StrandlineSettings from STRANDLINE_SETTINGS;
 
-    "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately. With `log.dirs`, a new cluster's default is `strandline.data` in the first log directory."
+    "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately. With `log.dirs`, the default is `strandline.data` in the first log directory."
     data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_not_empty).keeps_data();
+    "Whether a listener with an empty host also accepts IPv6. A change at runtime applies to the client listeners from their next opening or restart. The controller and HTTP listeners follow only the node's own settings."
+    listeners_ipv6_enable: bool = derived(IPV6_ENABLE, Boolean, "`true`").dynamic().keeps_data();
     "Address of the HTTP endpoints for metrics, health and the console, as `host:port`. An empty value disables HTTP."
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty).keeps_data();
     "Whether the HTTP listener uses TLS. It has the `ssl.*` settings of a listener with the name `HTTP`."
@@ -31,8 +37,10 @@ settings! {
     http_password: Option<Secret> = optional("strandline.http.password", Password).check("PASSWORD, not empty", is_not_empty).keeps_data();
     "Whether `/metrics` needs no login, even if the HTTP listener has a token or a password."
     http_metrics_public: bool = boolean("strandline.http.metrics.public", "false").keeps_data();
-    "Whether the HTTP listener serves the console and its API. If not set, it does so only in a new cluster whose listeners are all on loopback, and that has no logins, client certificates or authorizer."
+    "Whether the HTTP listener serves the console and its API. If not set, `strandline.console.auto.enable` decides."
     console_enable: Option<bool> = optional("strandline.console.enable", Boolean).keeps_data();
+    "Whether a broker without `strandline.console.enable` serves the console if all listeners of the cluster are on loopback, and there are no logins, client certificates or authorizer."
+    console_auto_enable: bool = derived(CONSOLE_AUTO_ENABLE, Boolean, "`true`").dynamic().keeps_data();
     "Whether the console and its API refuse all changes. If not set, they allow changes only if all listeners are on loopback, and there are no logins, client certificates or authorizer."
     console_read_only: Option<bool> = optional("strandline.console.read.only", Boolean).keeps_data();
     "Further host names under which browsers reach the console, such as that of a load balancer. It always accepts `localhost`, IP addresses and the hosts of this broker's listeners."
@@ -106,11 +114,11 @@ settings! {
     "How often the brokers remove unreferenced objects and unfinished uploads from the bucket, in ms. 0 disables the sweep."
     tier_sweep_interval_ms: i64 = derived("strandline.tier.sweep.interval.ms", Long, "604800000 with `strandline.tier.cheap.defaults.enable`, otherwise 86400000").at_least(0).dynamic().keeps_data();
     "The shortest time between two passes of the scrub over all objects in the bucket, in ms. -1 reads each new object only once. 0 disables the scrub."
-    tier_scrub_interval_ms: i64 = derived("strandline.tier.scrub.interval.ms", Long, "-1 in a cloud, and 604800000 for a directory; 0 in a cluster that release 0.4.0 or an earlier one has created").at_least(-1).dynamic().keeps_data();
+    tier_scrub_interval_ms: i64 = derived("strandline.tier.scrub.interval.ms", Long, "-1 in a cloud, and 604800000 for a directory").at_least(-1).dynamic().keeps_data();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0).keeps_data();
     "How long the bucket keeps the records of a deleted topic, or those that a lowered retention removes, in ms. `strandline undelete` restores them. 0 turns this off. The controller's value applies."
-    undo_window_ms: i64 = derived("strandline.undo.window.ms", Long, "86400000, or 0 in a cluster that release 0.3.3 or an earlier one has created").at_least(0).dynamic().removes_data(&[when(Falls, Expiry, "purges deleted records sooner")]);
+    undo_window_ms: i64 = long("strandline.undo.window.ms", "86400000").at_least(0).dynamic().removes_data(&[when(Falls, Expiry, "purges deleted records sooner")]);
     "Whether the disks lose their data when a machine stops. The cluster then restores or rebuilds itself from the bucket if all its copies on disks are gone. Leave it off for volumes that can be absent for a while."
     instance_disks_enable: bool = boolean("strandline.instance.disks.enable", "false").keeps_data();
     "Time between two cuts, which store the cluster's state in the bucket, in ms. 0 stops the cuts. See `docs/operations/disaster-recovery.md`."
@@ -172,9 +180,9 @@ settings! {
     "Two brokers count as balanced if they differ by at most this share of the average broker's replicas, local bytes and leaders."
     balancer_tolerance_percent: u64 = long("strandline.balancer.tolerance.percent", "10").between(0, 100).dynamic().keeps_data();
     "Whether a leader compresses its responses to followers with another `broker.rack`. The logs keep their bytes."
-    replication_compression_enable: bool = derived("strandline.replication.compression.enable", Boolean, "true, or false in a cluster that release 0.4.0 or an earlier one has created").dynamic().keeps_data();
+    replication_compression_enable: bool = boolean("strandline.replication.compression.enable", "true").dynamic().keeps_data();
     "Whether the balancer also evens out the brokers' traffic. That goal then comes before their replicas, local bytes and leaders."
-    balancer_traffic_enable: bool = derived("strandline.balancer.traffic.enable", Boolean, "true, or false in a cluster that release 0.4.0 or an earlier one has created").dynamic().keeps_data();
+    balancer_traffic_enable: bool = boolean("strandline.balancer.traffic.enable", "true").dynamic().keeps_data();
     "How many idempotent or transactional producers each user may start per second on this broker, after a burst of ten times as many. Further ones wait and retry. 0 is no limit."
     new_producers_per_second: u64 = long("strandline.new.producers.per.second", "0").at_least(0).dynamic().keeps_data();
     "Drains and the balancer start no move while this many reassignments are in progress."

@@ -19,16 +19,13 @@ use crate::data_removal::RemovalKind::{
     Compaction, Election, EndOfOutput, EndOfTiering, Expiry, Failover, Table,
 };
 use crate::data_removal::when;
-use crate::def::{
-    Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, same, string,
-};
+use crate::def::{Setting, Synonym, boolean, fraction, int, list, long, one_of, same, string};
 use crate::error::{ConfigError, Origin, quote};
 use crate::reader::settings;
 use crate::storage_class;
 use crate::suggestion::suggest;
 use crate::table_options::{HistoryOrder, TableFormat, TableKey, TableValue};
 use crate::throttled;
-use crate::value::ConfigType::Boolean;
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy, ReplicationPath};
 
 const MAX: &str = "9223372036854775807";
@@ -160,7 +157,7 @@ settings! {
     "How the table stores values. `bytes` uses one binary column. `json` adds a typed column for each field of a JSON object. `registry` does that for Avro, Protobuf and JSON Schema, and needs `strandline.schema.registry.url`."
     strandline_table_value: TableValue = one_of("strandline.table.value", "bytes", TableValue::NAMES).keeps_data();
     "Whether the topic has the defaults that keep local disks small and uploads rare. See `docs/reference/capacity.md`."
-    strandline_tier_cheap_defaults_enable: bool = derived("strandline.tier.cheap.defaults.enable", Boolean, "true, or false in a cluster that release 0.3.3 or an earlier one has created").inherits(&[same("strandline.tier.cheap.defaults.enable")]).keeps_data();
+    strandline_tier_cheap_defaults_enable: bool = boolean("strandline.tier.cheap.defaults.enable", "true").inherits(&[same("strandline.tier.cheap.defaults.enable")]).keeps_data();
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. The cheap default is a seventh of `retention.ms`, between an hour and a day, and two minutes for a topic with a table."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]).keeps_data();
     "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them. A compacted topic always refuses."

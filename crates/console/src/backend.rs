@@ -134,8 +134,7 @@ impl Caller {
 pub struct GroupLag {
     /// The group id.
     pub name: String,
-    /// Whether it is a share group. Brokers before 0.4 omit the field.
-    #[serde(default)]
+    /// Whether it is a share group.
     pub is_share: bool,
     /// Kafka's name of its state.
     pub state: String,

@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_env::Shutdown;
 use strandline_node::call::{self, Refusal};
-use strandline_node::features::CONSOLE_VERSION;
 use strandline_schemas::Registry;
 use strandline_security::HttpLogin;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Principal};
@@ -111,7 +110,6 @@ impl Console {
                 .flat_map(|broker| &broker.listeners)
         };
         let cluster = Cluster {
-            is_new: image.features().level(CONSOLE_VERSION) >= 1,
             is_on_loopback: registered().all(|listener| is_loopback(&listener.host))
                 && self
                     .node

@@ -2,7 +2,7 @@
 //!
 //! Rules: W-4.
 
-use bytes::{BufMut, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use strandline_types::varint;
 
 /// Maximum length of a string in the record formats, in bytes.
@@ -73,46 +73,48 @@ impl<'a> Reader<'a> {
 
     /// Reads `len` bytes.
     pub fn take(&mut self, field: &'static str, len: usize) -> Result<&'a [u8], RecordError> {
-        let (head, rest) = self
-            .rest
-            .split_at_checked(len)
-            .ok_or(RecordError::Truncated(field))?;
-        self.rest = rest;
-        Ok(head)
+        self.rest
+            .split_off(..len)
+            .ok_or(RecordError::Truncated(field))
     }
 
     /// Reads `N` bytes.
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], RecordError> {
-        let (head, rest) = self
-            .rest
-            .split_first_chunk::<N>()
-            .ok_or(RecordError::Truncated(field))?;
-        self.rest = rest;
-        Ok(*head)
+        let mut array = [0; N];
+        array.copy_from_slice(self.take(field, N)?);
+        Ok(array)
     }
 
     /// Reads an `i8`.
     pub fn i8(&mut self, field: &'static str) -> Result<i8, RecordError> {
-        Ok(i8::from_be_bytes(self.array(field)?))
+        self.rest
+            .try_get_i8()
+            .map_err(|_| RecordError::Truncated(field))
     }
 
     /// Reads a big-endian `i16`.
     pub fn i16(&mut self, field: &'static str) -> Result<i16, RecordError> {
-        Ok(i16::from_be_bytes(self.array(field)?))
+        self.rest
+            .try_get_i16()
+            .map_err(|_| RecordError::Truncated(field))
     }
 
     /// Reads a big-endian `i32`.
     pub fn i32(&mut self, field: &'static str) -> Result<i32, RecordError> {
-        Ok(i32::from_be_bytes(self.array(field)?))
+        self.rest
+            .try_get_i32()
+            .map_err(|_| RecordError::Truncated(field))
     }
 
     /// Reads a big-endian `i64`.
     pub fn i64(&mut self, field: &'static str) -> Result<i64, RecordError> {
-        Ok(i64::from_be_bytes(self.array(field)?))
+        self.rest
+            .try_get_i64()
+            .map_err(|_| RecordError::Truncated(field))
     }
 
     fn uvarint(&mut self, field: &'static str) -> Result<u32, RecordError> {
-        let next_byte = || self.array(field).map(u8::from_be_bytes);
+        let next_byte = || self.i8(field).map(i8::cast_unsigned);
         varint::read_u32(next_byte, RecordError::Length(field))
     }
 

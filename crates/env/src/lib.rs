@@ -1,5 +1,5 @@
 //! Access to the environment: time, randomness, threads, tasks, shutdown, back-off, buffers, machine
-//! resources and users' text files.
+//! resources, HTTP clients and users' text files.
 //!
 //! Nothing here is specific to Kafka. Components receive these dependencies through their
 //! constructors, so that tests can control time and scheduling.
@@ -14,6 +14,7 @@ mod buffers;
 mod clock;
 mod event_loop;
 pub mod freed_memory;
+mod http_client;
 pub mod huge_pages;
 mod machine;
 pub mod page_cache;
@@ -25,12 +26,12 @@ mod retry;
 mod shutdown;
 mod tasks;
 pub mod text;
-mod user_agent;
 
 pub use background::{Background, yield_on_any_thread, yield_processor};
 pub use buffers::{Buffer, BufferPool};
 pub use clock::{Clock, ManualClock, TimedOut};
 pub use event_loop::{EventLoop, ShortJob};
+pub use http_client::{Redirects, USER_AGENT, http_client, http_error_text};
 pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes};
 pub use parallelism::Parallelism;
 pub use pools::{Pool, PoolError, PoolOptions};
@@ -38,4 +39,3 @@ pub use random::{random, random_uuid};
 pub use retry::{Backoff, BackoffOptions};
 pub use shutdown::Shutdown;
 pub use tasks::{Task, TaskPanic, Tasks, spawn};
-pub use user_agent::USER_AGENT;

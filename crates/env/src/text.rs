@@ -1,207 +1,196 @@
 //! Reads the text that users supply, however their editor or shell has saved it.
 //!
-//! The result has no byte order mark, has LF in place of CRLF, and is UTF-8 if the source is UTF-16.
+//! A text is UTF-8, unless a byte order mark says that it is UTF-16. A whole text may have 64 MiB and no NUL.
+//! Its result has no mark, and has LF in place of CRLF. An error names the line, but never repeats it.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::io::{self, BufRead, ErrorKind, Read};
 use std::path::Path;
 
-/// The byte order mark of UTF-8.
+use encoding_rs::{Encoding, UTF_8};
+use encoding_rs_io::DecodeReaderBytesBuilder;
+
+/// The byte order mark of UTF-8, which is the longest one.
 pub const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The limit of a whole text. It stops a wrong path from using up the memory.
-const MAX_BYTES: u64 = 64 << 20;
-/// This many bytes decide the encoding.
-const HEAD_BYTES: usize = 4;
+const MAX_BYTES: usize = 64 << 20;
 
-/// Reads a file of at most 64 MiB.
+/// Reads a text in which every byte must be valid.
+pub fn read(source: impl Read) -> io::Result<String> {
+    decode(source, |_| false)
+}
+
+/// Like [`read`], for a file.
 pub fn read_file(path: impl AsRef<Path>) -> io::Result<String> {
     read(File::open(path)?)
 }
 
-/// Reads a text of at most 64 MiB. The error for invalid UTF-8 names the line.
-pub fn read(source: impl Read) -> io::Result<String> {
-    String::from_utf8(read_bytes(source)?).map_err(|error| {
-        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = valid.split(|byte| *byte == b'\n').count();
-        invalid(&format!("line {line} is not UTF-8: save the text as UTF-8"))
+/// Like [`read_file`], but allows invalid bytes in a line that starts with `#` or `;`.
+pub fn read_commented_file(path: impl AsRef<Path>) -> io::Result<String> {
+    decode(File::open(path)?, |line| {
+        line.trim_start().starts_with(['#', ';'])
     })
 }
 
-/// Like [`read`], but a text that is not Unicode is Latin-1, as in Java's properties files.
-pub fn read_or_latin1(source: impl Read) -> io::Result<String> {
-    let text = String::from_utf8(read_bytes(source)?);
-    Ok(text.unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect()))
+/// Like [`read`], but replaces invalid bytes with U+FFFD, for a syntax whose comments only its parser
+/// can find. That parser must refuse the character in names and values.
+pub fn read_lossy(source: impl Read) -> io::Result<String> {
+    decode(source, |_| true)
 }
 
-/// How a text is stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encoding {
-    /// UTF-8, or any other bytes.
-    Utf8,
-    /// UTF-16, low byte first.
-    Utf16Le,
-    /// UTF-16, high byte first.
-    Utf16Be,
-    /// UTF-32, which the reader refuses.
-    Utf32,
+/// A text of any length, without its byte order mark. Its line ends are unchanged.
+#[expect(missing_debug_implementations, reason = "the reader has none")]
+pub struct Stream<'a> {
+    /// Converts UTF-16 to UTF-8, and passes on all other bytes. A complete line never waits for more input.
+    pub reader: Box<dyn Read + 'a>,
+    /// Whether the source is UTF-16, whose invalid characters become U+FFFD.
+    pub is_utf16: bool,
 }
 
-impl Encoding {
-    /// Returns the encoding of a text that starts with `head`, and the length of its byte order mark.
-    pub fn detect(head: &[u8]) -> (Self, usize) {
-        match head {
-            [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => (Self::Utf32, 4),
-            [0xef, 0xbb, 0xbf, ..] => (Self::Utf8, 3),
-            [0xff, 0xfe, ..] => (Self::Utf16Le, 2),
-            [0xfe, 0xff, ..] => (Self::Utf16Be, 2),
-            [b'\t'..=0xff, 0, b'\t'..=0xff, 0, ..] => (Self::Utf16Le, 0),
-            [0, b'\t'..=0xff, 0, b'\t'..=0xff, ..] => (Self::Utf16Be, 0),
-            _ => (Self::Utf8, 0),
-        }
+impl<'a> Stream<'a> {
+    /// Waits for the first bytes of `source`.
+    pub fn open(mut source: impl BufRead + 'a) -> io::Result<Self> {
+        // The decoder would wait for three bytes, also after a shorter line.
+        let mut head = Vec::new();
+        let mut start = source.by_ref().take(UTF8_MARK.len() as u64);
+        start.read_until(b'\n', &mut head)?;
+        let marked = Encoding::for_bom(&head).map(|(encoding, _)| encoding);
+        let whole = io::Cursor::new(head).chain(source);
+        let mut decoder = DecodeReaderBytesBuilder::new();
+        decoder.utf8_passthru(true).strip_bom(true);
+        Ok(Self {
+            reader: match marked {
+                Some(_) => Box::new(decoder.build(whole)),
+                None => Box::new(whole),
+            },
+            is_utf16: marked.is_some_and(|encoding| encoding != UTF_8),
+        })
     }
 }
 
-/// Converts a stream of any length. A complete line never waits for more input.
-#[derive(Debug)]
-pub struct TextReader<R> {
-    source: BufReader<R>,
-    encoding: Option<Encoding>,
-    /// The start of the head or of a character.
-    undecoded: Vec<u8>,
-    /// Whether a final CR waits for the next character.
-    holds_return: bool,
-    ready: io::Cursor<Vec<u8>>,
-    /// The result after `ready`, if the text ends there.
-    end: Option<Result<(), &'static str>>,
-}
-
-impl<R: Read> TextReader<R> {
-    /// Does not read yet.
-    pub fn new(source: R) -> Self {
-        Self {
-            source: BufReader::with_capacity(64 << 10, source),
-            encoding: None,
-            undecoded: Vec::new(),
-            holds_return: false,
-            ready: io::Cursor::default(),
-            end: None,
-        }
+fn decode(source: impl Read, may_be_invalid: fn(&str) -> bool) -> io::Result<String> {
+    let invalid = |why| Err(io::Error::new(ErrorKind::InvalidData, why));
+    let mut bytes = Vec::new();
+    if source.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)? > MAX_BYTES {
+        return invalid(format!("the text is larger than {} MiB", MAX_BYTES >> 20));
     }
-
-    fn refill(&mut self) -> io::Result<()> {
-        let length = self.source.fill_buf()?.len();
-        self.undecoded.extend(self.source.buffer());
-        self.source.consume(length);
-        self.end = (length == 0).then_some(Ok(()));
-        let head = &self.undecoded;
-        let is_line =
-            head.ends_with(b"\n") && str::from_utf8(head).is_ok_and(|text| !text.contains('\0'));
-        if self.encoding.is_none() && (length == 0 || head.len() >= HEAD_BYTES || is_line) {
-            let (encoding, mark) = Encoding::detect(head);
-            self.undecoded.drain(..mark);
-            self.encoding = Some(encoding);
+    let (text, encoding, has_replaced) = UTF_8.decode(&bytes);
+    for (number, line) in (1..).zip(text.lines()) {
+        if line.contains('\0') {
+            return invalid(format!(
+                "line {number} has a NUL character, as in UTF-16 without a byte order mark: save the text as UTF-8"
+            ));
         }
-        let mut text = Vec::from_iter(self.holds_return.then_some(b'\r'));
-        match self.encoding {
-            None => {}
-            Some(Encoding::Utf8) => text.append(&mut self.undecoded),
-            Some(Encoding::Utf16Le) => self.decode_utf16(u16::from_le_bytes, &mut text),
-            Some(Encoding::Utf16Be) => self.decode_utf16(u16::from_be_bytes, &mut text),
-            Some(Encoding::Utf32) => self.end = Some(Err("the text is UTF-32: save it as UTF-8")),
-        }
-        self.holds_return = self.end.is_none() && text.pop_if(|byte| *byte == b'\r').is_some();
-        if text.contains(&b'\r') {
-            let kept = (0..text.len()).filter(|at| !text[*at..].starts_with(b"\r\n"));
-            text = kept.map(|at| text[at]).collect();
-        }
-        self.ready = io::Cursor::new(text);
-        Ok(())
-    }
-
-    fn decode_utf16(&mut self, unit: fn([u8; 2]) -> u16, text: &mut Vec<u8>) {
-        let units = self.undecoded.as_chunks().0.iter().copied().map(unit);
-        let mut used = 0;
-        for character in char::decode_utf16(units).map_while(Result::ok) {
-            text.extend(character.encode_utf8(&mut [0; 4]).as_bytes());
-            used += 2 * character.len_utf16();
-        }
-        self.undecoded.drain(..used);
-        // A character has at most four bytes.
-        if self.undecoded.len() >= 4 || self.end.is_some() && !self.undecoded.is_empty() {
-            self.end = Some(Err(
-                "the text starts as UTF-16, but has an invalid or incomplete character",
+        if has_replaced && line.contains(char::REPLACEMENT_CHARACTER) && !may_be_invalid(line) {
+            let name = encoding.name();
+            return invalid(format!(
+                "line {number} is not {name}: save the text as UTF-8"
             ));
         }
     }
-}
-
-impl<R: Read> Read for TextReader<R> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.ready.fill_buf()?.is_empty() {
-            match self.end {
-                Some(end) => return end.map(|()| 0).map_err(invalid),
-                None => self.refill()?,
-            }
-        }
-        self.ready.read(out)
-    }
-}
-
-fn read_bytes(source: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    match TextReader::new(source)
-        .take(MAX_BYTES + 1)
-        .read_to_end(&mut bytes)? as u64
-    {
-        ..=MAX_BYTES => Ok(bytes),
-        _ => Err(invalid(&format!(
-            "the text is larger than {} MiB",
-            MAX_BYTES >> 20
-        ))),
-    }
-}
-
-fn invalid(why: &str) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, why)
+    Ok(text.replace("\r\n", "\n"))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::BufReader;
+
     use super::*;
 
+    fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(unit).collect()
+    }
+
+    fn saved_forms(text: &str) -> [Vec<u8>; 4] {
+        let marked = format!("\u{feff}{text}");
+        [
+            text.into(),
+            utf16(&marked, u16::to_le_bytes),
+            utf16(&marked, u16::to_be_bytes),
+            marked.into(),
+        ]
+    }
+
+    fn streamed(source: impl Read) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        let mut stream = Stream::open(BufReader::new(source)).unwrap();
+        stream.reader.read_to_end(&mut bytes).unwrap();
+        bytes
+    }
+
     #[test]
-    fn every_encoding_gives_the_same_text_wherever_a_read_ends() {
-        for mark in ["", "\u{feff}"] {
-            let text = format!("{mark}a\r\né😀\r上\r\n\nb\r");
-            let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
-            for bytes in [
-                text.as_bytes().to_vec(),
-                wide(u16::to_le_bytes),
-                wide(u16::to_be_bytes),
-            ] {
-                for (start, rest) in (0..bytes.len()).map(|at| bytes.split_at(at)) {
-                    assert_eq!(read(start.chain(rest)).unwrap(), "a\né😀\r上\n\nb\r");
+    fn every_form_gives_the_same_text() {
+        for bytes in saved_forms("a\r\né😀\r上\u{fffd}\r\n\nb\r") {
+            assert_eq!(read(&*bytes).unwrap(), "a\né😀\r上\u{fffd}\n\nb\r");
+        }
+    }
+
+    #[test]
+    fn every_form_gives_the_same_stream_wherever_a_read_ends() {
+        for text in ["", "\n", "a\r\né😀\r上\r\n\nb\r"] {
+            for bytes in saved_forms(text) {
+                for (start, rest) in (0..=bytes.len()).map(|at| bytes.split_at(at)) {
+                    assert_eq!(streamed(start.chain(rest)), text.as_bytes());
                 }
             }
         }
     }
 
     #[test]
-    fn a_short_line_does_not_wait_for_more() {
-        let mut reader = TextReader::new(b"a\n".chain(&b"later"[..]));
-        assert_eq!(reader.read(&mut [0; 9]).unwrap(), 2);
+    fn a_stream_keeps_binary_data() {
+        let binary = b"\xfc\0\xff\n";
+        assert_eq!(streamed(&binary[..]), binary);
+        assert_eq!(streamed(UTF8_MARK.chain(&binary[..])), binary);
     }
 
     #[test]
-    fn an_error_names_the_encoding() {
-        for (bytes, cause) in [
-            (&b"a\nZ\xfc"[..], "line 2 is not UTF-8"),
-            (b"\xff\xfea\0b", "UTF-16"),
-            (b"\xff\xfe\0\xd8a\0b\0", "UTF-16"),
-            (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
-        ] {
-            assert!(read(bytes).unwrap_err().to_string().contains(cause));
+    fn a_short_line_does_not_wait_for_more() {
+        struct Silent;
+
+        impl Read for Silent {
+            fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+                Err(ErrorKind::WouldBlock.into())
+            }
         }
-        assert_eq!(read_or_latin1(&b"\xef\xbb\xbfZ\xfc"[..]).unwrap(), "Zü");
+
+        for text in ["\n", "a\n", "ab\n", "abc\n"] {
+            for bytes in saved_forms(text) {
+                let stream = Stream::open(BufReader::new(bytes.chain(Silent))).unwrap();
+                let mut line = String::new();
+                BufReader::new(stream.reader).read_line(&mut line).unwrap();
+                assert_eq!(line, text);
+            }
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_line_and_the_remedy() {
+        for (bytes, cause) in [
+            (&b"a\n#Z\xfc"[..], "line 2 is not UTF-8"),
+            (b"\xff\xfea\0b", "line 1 is not UTF-16LE"),
+            (b"\xfe\xff\0\n\xd8\0\0a", "line 2 is not UTF-16BE"),
+            (b"a\0\n\0", "line 1 has a NUL"),
+            (b"\xff\xfe\0\0a\0\0\0", "line 1 has a NUL"),
+        ] {
+            let message = read(bytes).unwrap_err().to_string();
+            assert!(message.starts_with(cause), "{message}");
+            assert!(message.ends_with("save the text as UTF-8"));
+        }
+    }
+
+    #[test]
+    fn a_lossy_read_replaces_invalid_bytes_but_refuses_nul() {
+        assert_eq!(read_lossy(&b"\xef\xbb\xbfZ\xfc"[..]).unwrap(), "Z\u{fffd}");
+        assert!(read_lossy(&b"#\0\n\0"[..]).is_err());
+    }
+
+    #[test]
+    fn only_a_comment_may_have_invalid_bytes() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b" # Z\xfc\n;\xfc\na").unwrap();
+        assert!(read_commented_file(&file).unwrap().ends_with("\na"));
+        std::fs::write(&file, b"# Z\xfc\na#\xfc").unwrap();
+        let error = read_commented_file(&file).unwrap_err();
+        assert!(error.to_string().starts_with("line 2"));
     }
 }

@@ -6,8 +6,6 @@ use std::fmt;
 
 use strandline_types::{Offset, TopicId};
 
-use crate::records::OffsetFormat;
-
 /// An immutable view of the cluster's metadata.
 pub trait Cluster: fmt::Debug + Send + Sync {
     /// Returns a number that grows with each change of the metadata.
@@ -39,10 +37,6 @@ pub trait Cluster: fmt::Debug + Send + Sync {
     /// Returns the lowest end from which a partition has continued after the rewind with this stamp.
     fn lowest_end_after(&self, _id: TopicId, _index: i32, _stamp: i64) -> Option<Offset> {
         None
-    }
-    /// Returns the format of new offsets, which depends on the feature level.
-    fn offset_format(&self) -> OffsetFormat {
-        OffsetFormat::Version4
     }
     /// Returns when the import of a topic ended, or `i64::MAX` while it lasts (I-5).
     fn imported_until_ms(&self, _topic: &str) -> Option<i64> {

@@ -80,9 +80,8 @@ fn stage(group: &mut Group, context: &mut Context<'_>, moves: &[Move]) -> Result
             .filter_map(|planned| Some((planned.to.as_ref()?, planned.partition)))
     };
     let mut records = offsets::tombstones(&group.id, &keys)?;
-    let format = context.cluster.offset_format();
     for ((to, offset), partition) in copies() {
-        records.push(offsets::record(&group.id, to, partition, offset, format)?);
+        records.push(offsets::record(&group.id, to, partition, offset)?);
     }
     let at = context.staged.next_token();
     for (from, partition) in &keys {

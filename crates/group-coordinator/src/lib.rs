@@ -47,8 +47,7 @@ pub use query::{
     ListedGroup, MemberDescription, OffsetFetchQuery,
 };
 pub use records::{
-    CommittedOffset, ConsumerKey, GroupMetadata, MemberMetadata, OffsetFormat, RecordKey,
-    ShareGroupKey,
+    CommittedOffset, ConsumerKey, GroupMetadata, MemberMetadata, RecordKey, ShareGroupKey,
 };
 pub use reply::{
     Effects, JoinReply, JoinReplyMember, LeaveReply, LeaveReplyMember, OffsetCommitReply,

@@ -19,7 +19,7 @@ pub(crate) use consumer_group::{
     Target, by_topic,
 };
 pub use group_metadata::{GroupMetadata, MemberMetadata};
-pub use offset_commit::{CommittedOffset, OffsetFormat};
+pub use offset_commit::CommittedOffset;
 pub(crate) use partition_count::PartitionCount;
 pub use share_group::ShareGroupKey;
 pub(crate) use share_group::{ShareCurrent, ShareDetails, ShareEpoch, ShareTopic, ShareTopics};

@@ -28,7 +28,7 @@ use crate::tiering::copying;
 use crate::tiering::disk_pressure::leaders;
 pub use full_follower::learn_tiered_end;
 pub use state::{DirVerdict, Verdict};
-pub use survey::{Answer, AskError, PeerBrokers, Question, SpaceRequest};
+pub use survey::{Answer, NoAnswer, PeerBrokers, Question, SpaceRequest};
 
 /// Starts watching the disks, the store and the network. `peer_brokers` reaches the other brokers.
 pub fn start(host: &Host, peer_brokers: Arc<dyn PeerBrokers>, shutdown: &Shutdown) {

@@ -15,9 +15,7 @@ use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_log::Log;
-use strandline_metadata::{
-    Image, METADATA_VERSION, PartitionImage, REWIND_LEVEL, RetentionHold, TopicImage, UndoImage,
-};
+use strandline_metadata::{Image, PartitionImage, RetentionHold, TopicImage, UndoImage};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
@@ -234,12 +232,7 @@ impl ReplicaManager {
     pub fn apply(&self, image: &Image) -> Applied {
         let _changing = self.changing.lock();
         self.broker_context.set_cluster(image.cluster());
-        let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
-        self.tier
-            .iter()
-            .for_each(|tier| tier.allow_producer_objects(has_rewinds));
-        *self.broker_context.rewind_history.lock() =
-            has_rewinds.then(|| image.rewind_history().clone());
+        *self.broker_context.rewind_history.lock() = image.rewind_history().clone();
         let old = self.index.load_full();
         let mut applied = Applied::default();
         if self.restoring.lock().is_first_time {

@@ -117,7 +117,7 @@ impl Tables {
             .lock()
             .table(&self.0.lake, remote.table().keys());
         let log = LoggedTransactions(partition, &self.0.host.io);
-        let settings = table_settings(&partition.config(), self.0.level());
+        let settings = table_settings(&partition.config());
         Some(current_state(&topic, remote, &log, settings.decoding.value, query).await)
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use strandline_hosting::Host;
-use strandline_metadata::{METADATA_VERSION, Metadata, REWIND_LEVEL};
+use strandline_metadata::Metadata;
 use strandline_node::call::Refusal;
 use strandline_types::{Acl, BrokerId, LeaderEpoch, Offset, ProducerId, TopicId};
 
@@ -22,13 +22,6 @@ pub struct Node {
     pub metadata: Metadata,
     /// Its coordinators and connections.
     pub backend: Arc<dyn Backend>,
-}
-
-impl Node {
-    /// Returns `true` if the metadata can hold skips, copied ACLs and the times of promotions.
-    pub(crate) fn has_import_level(&self) -> bool {
-        self.metadata.image().features().level(METADATA_VERSION) >= REWIND_LEVEL
-    }
 }
 
 /// The parts of a broker that are defined above this crate.

@@ -78,8 +78,8 @@ pub struct IcebergTable {
     expiries: u32,
     /// The oldest snapshots at the last clean-up, and the versions that they have released.
     cleaned: (Vec<i64>, HashMap<i32, u64>),
-    /// The round and the format of each partition's last complete check.
-    checked: HashMap<i32, (u64, bool)>,
+    /// The round of each partition's last complete check.
+    checked: HashMap<i32, u64>,
     must_verify: bool,
     chains: Option<Chains>,
     /// The attempts since the table last had a snapshot.
@@ -132,7 +132,6 @@ impl IcebergTable {
     /// Makes the next update read all its objects, or replace the table in the catalogue.
     pub fn request_repair(&mut self, must_recreate: bool) {
         self.lifecycle.must_recreate |= must_recreate;
-        self.lifecycle.was_replaced |= must_recreate;
         self.must_verify = true;
         self.checked.clear();
     }
@@ -184,7 +183,7 @@ impl IcebergTable {
             return Err(LakeError::LacksPartitions);
         }
         let has_more = self
-            .add_snapshots(&mut table, states, has_others, settings, now_ms)
+            .add_snapshots(&mut table, states, has_others, now_ms)
             .await?;
         if table.current().is_some() {
             self.first_attempts = 0;
@@ -227,21 +226,19 @@ impl IcebergTable {
         table: &mut TableMetadata,
         states: &States,
         has_others: bool,
-        settings: IcebergSettings,
         now_ms: i64,
     ) -> Result<bool, LakeError> {
         let commit = Commit {
             topic: &self.topic,
             lifecycle: &self.lifecycle,
             objects: &self.objects,
-            settings,
             must_verify: self.must_verify,
             now_ms,
         };
-        let check = (self.topic.round(), settings.has_format_2);
+        let round = self.topic.round();
         let mut base = commit.base(table).await?;
         self.checked.retain(|partition, last| {
-            *last == check && !base.is_older && states.contains_key(partition)
+            *last == round && !base.is_older && states.contains_key(partition)
         });
         let unchecked = BTreeSet::from_iter(
             states
@@ -261,13 +258,13 @@ impl IcebergTable {
             let is_same = pair.0 == pair.1 || self.registered.get(&partition) == Some(&pair);
             if pair.0 > pair.1 || is_same && !unchecked.contains(&partition) {
                 self.registered.insert(partition, pair);
-                self.checked.insert(partition, check);
+                self.checked.insert(partition, round);
             } else {
                 due.insert(partition, state.files.len());
             }
         }
         while !due.is_empty() || base.is_older {
-            let groups = base.groups.next_commit(&due, settings.has_format_3);
+            let groups = base.groups.next_commit(&due);
             for partition in groups.iter().flat_map(|group| group.versions.keys()) {
                 due.remove(partition);
             }
@@ -283,7 +280,7 @@ impl IcebergTable {
                     .insert(partition, (listed, share.state.version));
                 self.checked.remove(&partition);
                 self.checked
-                    .extend((!share.has_more).then_some((partition, check)));
+                    .extend((!share.has_more).then_some((partition, round)));
             }
             failure = failed.or(failure);
             if due.is_empty() {

@@ -50,7 +50,7 @@ pub struct TableSettings {
     /// How long files outlive the records in the log. `None` means not at all, and a negative
     /// value forever.
     pub retention_ms: Option<i64>,
-    /// Whether the staged object of a small file stays as its copy for Iceberg. Release 0.4.0 cannot continue such a table.
+    /// Whether the staged object of a small file stays as its copy for Iceberg.
     pub keeps_staged: bool,
 }
 
@@ -174,7 +174,7 @@ impl StepInput {
         let first_row = state.files.iter().map(|file| file.first_offset).min()?;
         let settings = &self.settings;
         let log_start = self.log_start_offset;
-        let outlives_log = settings.retention_ms.is_some() && settings.decoding.has_format_3;
+        let outlives_log = settings.retention_ms.is_some();
         let start = if outlives_log {
             first_row
         } else {
@@ -219,9 +219,7 @@ impl StepInput {
     ) -> Result<Placement, LakeError> {
         let settings = &self.settings;
         let files = &state.files;
-        let is_tiny = |file: &&TableFile| {
-            settings.decoding.has_format_2 && file.bytes < TINY_BYTES.min(settings.file_bytes / 2)
-        };
+        let is_tiny = |file: &&TableFile| file.bytes < TINY_BYTES.min(settings.file_bytes / 2);
         let tiny = files.iter().filter(is_tiny).count();
         if files.len() - tiny >= MAX_FILES {
             return Err(LakeError::TooManyFiles {

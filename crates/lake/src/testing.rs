@@ -43,8 +43,6 @@ impl MemoryTable {
         let decoding = Decoding {
             value: ValueFormat::Json,
             declared: declared.to_owned(),
-            has_format_2: true,
-            has_format_4: true,
             ..Decoding::default()
         };
         Self {
@@ -70,9 +68,7 @@ impl MemoryTable {
         conversion.set_input(Committed::of_batch(batch.build().unwrap()), 0);
         conversion.set_resolved(self.resolved.clone());
         while let Need::Columns(requests) = conversion.advance().unwrap() {
-            self.schema = Arc::new(
-                evolve::next(&self.schema, &requests, self.decoding.has_format_2).unwrap(),
-            );
+            self.schema = Arc::new(evolve::next(&self.schema, &requests).unwrap());
             conversion.set_schema(Arc::clone(&self.schema));
         }
         let (mut files, covered) = conversion.finish(0).unwrap();

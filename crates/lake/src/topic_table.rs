@@ -129,18 +129,17 @@ impl TopicTable {
     pub(crate) async fn extend(
         &self,
         requests: &[ColumnRequest],
-        has_format_2: bool,
     ) -> Result<Arc<Schema>, LakeError> {
         let mut known = self.schema.lock().await;
         loop {
             if let Some(schema) = known
                 .clone()
-                .filter(|schema| evolve::next(schema, requests, has_format_2).is_none())
+                .filter(|schema| evolve::next(schema, requests).is_none())
             {
                 return Ok(schema);
             }
             let newest = self.load(&mut known, Purpose::Extend).await?;
-            if let Some(next) = evolve::next(&newest, requests, has_format_2)
+            if let Some(next) = evolve::next(&newest, requests)
                 && store::put(&self.lake.bucket, &self.keys, &next).await?
             {
                 *known = Some(Arc::new(next));

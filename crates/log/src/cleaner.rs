@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_types::TopicPartition;
+use strandline_types::{BackoffOptions, TopicPartition};
 
 use crate::cleaner::options::CleanerOptions;
 use crate::cleaner::round::CleanReport;
@@ -34,9 +34,9 @@ use plan::CleanPlan;
 use round::{Round, RoundError};
 use throttle::Throttle;
 
-/// Initial backoff after a failed round, in ms. Doubles with each failure.
-const FIRST_RETRY_MS: i64 = 15_000;
-const MAX_RETRY_MS: i64 = 3_600_000;
+/// The pauses after failed rounds.
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_secs(15), Duration::from_secs(3600));
 
 /// The result of [`LogCleaner::clean_dirtiest`].
 #[derive(Debug, Clone, PartialEq)]
@@ -93,14 +93,15 @@ struct Inner {
 #[derive(Debug, Clone, Copy)]
 struct Failure {
     at_ms: i64,
-    wait_ms: i64,
+    /// The failures in a row, with this one.
+    count: u32,
 }
 
 impl Failure {
     /// Returns true during the backoff. If the clock is set back to before the failure, the backoff
     /// ends instead of growing.
     fn is_waiting(&self, now_ms: i64) -> bool {
-        (self.at_ms..self.at_ms.saturating_add(self.wait_ms)).contains(&now_ms)
+        (self.at_ms..self.at_ms.saturating_add(BACKOFF.delay_ms(self.count))).contains(&now_ms)
     }
 }
 
@@ -250,11 +251,14 @@ impl Drop for InProgress<'_> {
 impl Inner {
     /// Records a failure and returns the backoff in ms.
     fn failed(&mut self, number: u64, now_ms: i64) -> i64 {
-        let before = self.failures.get(&number).map_or(0, |f| f.wait_ms);
-        let wait_ms = (before * 2).clamp(FIRST_RETRY_MS, MAX_RETRY_MS);
+        let before = self
+            .failures
+            .get(&number)
+            .map_or(0, |failure| failure.count);
+        let count = before.saturating_add(1);
         let at_ms = now_ms;
-        self.failures.insert(number, Failure { at_ms, wait_ms });
-        wait_ms
+        self.failures.insert(number, Failure { at_ms, count });
+        BACKOFF.delay_ms(count)
     }
 }
 

@@ -51,8 +51,7 @@ impl<E: IndexEntry + PartialEq> IndexSummary<E> {
 
     fn take(bytes: &mut &[u8]) -> Option<Self> {
         let count = bytes.try_get_u32().ok()?;
-        let (entry, rest) = bytes.split_at_checked(E::BYTES)?;
-        *bytes = rest;
+        let entry = bytes.split_off(..E::BYTES)?;
         Some(Self {
             count,
             last: (count > 0).then(|| E::decode(entry)),
@@ -238,8 +237,7 @@ impl StopSummary {
         let mut partitions = HashMap::new();
         for _ in 0..bytes.try_get_u32().ok()? {
             let length = usize::from(bytes.try_get_u16().ok()?);
-            let (topic, rest) = bytes.split_at_checked(length)?;
-            bytes = rest;
+            let topic = bytes.split_off(..length)?;
             let topic = TopicName::new(std::str::from_utf8(topic).ok()?).ok()?;
             let partition = TopicPartition::new(topic, bytes.try_get_i32().ok()?);
             let count = bytes.try_get_u32().ok()?;

@@ -4,19 +4,19 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use socket2::SockRef;
-use strandline_config::{HostPort, Semantics};
+use strandline_config::{BrokerConfig, HostPort};
 use tokio::net::{TcpListener, TcpSocket};
 
 /// The number of connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
 
-/// Listens on an address. An empty host means all interfaces. With [`Semantics::Kafka`], that includes
-/// IPv6 if the machine has it. The firewall of an older cluster may cover only IPv4.
-pub async fn bind(address: &HostPort, semantics: Semantics) -> io::Result<TcpListener> {
+/// Listens on an address. An empty host means all interfaces. That includes IPv6 if the machine has it and
+/// `config` allows it.
+pub async fn bind(address: &HostPort, config: &BrokerConfig) -> io::Result<TcpListener> {
     if !address.host.is_empty() {
         return TcpListener::bind((address.host.as_str(), address.port)).await;
     }
-    if semantics == Semantics::Kafka {
+    if config.strandline.listeners_ipv6_enable {
         match bind_both_families(address.port) {
             Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
                 tracing::info!(%address, %error, "cannot use IPv6: listening on IPv4 only");

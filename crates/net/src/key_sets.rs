@@ -6,7 +6,7 @@
 use std::io;
 use std::time::Duration;
 
-use strandline_env::{Clock, USER_AGENT};
+use strandline_env::{Backoff, BackoffOptions, Clock, Redirects, http_client, http_error_text};
 use strandline_security::TokenValidator;
 use strandline_telemetry::Throttle;
 
@@ -48,19 +48,18 @@ pub(crate) async fn follow(
     let settings = tokens.settings();
     let interval = Duration::from_millis(settings.jwks_refresh_ms);
     let max_pause = Duration::from_millis(settings.jwks_retry_backoff_max_ms);
-    let first_pause = Duration::from_millis(settings.jwks_retry_backoff_ms).min(max_pause);
-    let mut pause = first_pause;
+    let first_pause = Duration::from_millis(settings.jwks_retry_backoff_ms);
+    let mut backoff = Backoff::new(BackoffOptions::doubling(first_pause, max_pause));
     loop {
         if is_current {
-            pause = first_pause;
+            backoff.reset();
             let began = clock.instant();
             clock.sleep(max_pause.min(interval)).await;
             while !tokens.take_missed_key() && clock.since(began) < interval {
                 clock.sleep(max_pause.min(Duration::from_secs(1))).await;
             }
         } else {
-            clock.sleep(pause).await;
-            pause = pause.saturating_mul(2).min(max_pause);
+            clock.sleep(backoff.next_delay()).await;
         }
         is_current = refresh(tokens, listener, clock).await;
     }
@@ -70,12 +69,8 @@ async fn read(url: &str) -> io::Result<Vec<u8>> {
     if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")) {
         return strandline_env::text::read(&*tokio::fs::read(path).await?).map(String::into_bytes);
     }
-    let failed = |error: reqwest::Error| io::Error::other(format!("{:?}", error.without_url()));
-    // A redirect must not remove the encryption.
-    let client = reqwest::Client::builder()
-        .user_agent(USER_AGENT)
-        .https_only(url.starts_with("https:"))
-        .build();
+    let failed = |error| io::Error::other(http_error_text(error));
+    let client = http_client(Redirects::Follow).build();
     let response = client.map_err(failed)?.get(url).send().await;
     let mut response = response
         .and_then(reqwest::Response::error_for_status)

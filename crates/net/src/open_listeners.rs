@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{BrokerConfig, HostPort, Listener, Semantics};
+use strandline_config::{BrokerConfig, HostPort, Listener};
 use strandline_env::{Shutdown, Tasks};
 use strandline_security::{NodeLogin, SaslContext, SaslError};
 use strandline_types::SecurityProtocol;
@@ -34,17 +34,54 @@ pub struct BoundListener {
     /// The actual address. If the configured port is 0, the system chose the port.
     pub bound: SocketAddr,
     pub(crate) socket: TcpListener,
+    /// The value of `strandline.listeners.ipv6.enable` when the socket was bound.
+    allows_ipv6: bool,
 }
 
 impl BoundListener {
     /// Binds the listener's address. Returns the system's error on failure.
-    pub async fn bind(listener: &Listener, semantics: Semantics) -> std::io::Result<Self> {
-        let socket = bind(&listener.address, semantics).await?;
+    pub async fn bind(listener: &Listener, config: &BrokerConfig) -> std::io::Result<Self> {
+        let socket = bind(&listener.address, config).await?;
         Ok(Self {
             name: listener.name.as_str().into(),
             address: listener.address.clone(),
             bound: socket.local_addr()?,
             socket,
+            allows_ipv6: config.strandline.listeners_ipv6_enable,
+        })
+    }
+
+    /// Binds the port again if the dynamic settings, which a node reads after it has bound its
+    /// sockets, choose other address families.
+    async fn with_families_of(self, config: &BrokerConfig) -> io::Result<Self> {
+        let allows_ipv6 = config.strandline.listeners_ipv6_enable;
+        if !self.address.host.is_empty() || self.allows_ipv6 == allows_ipv6 {
+            return Ok(self);
+        }
+        let same_port = HostPort {
+            port: self.bound.port(),
+            ..self.address.clone()
+        };
+        drop(self.socket);
+        let socket = bind(&same_port, config).await?;
+        Ok(Self {
+            name: self.name,
+            address: self.address,
+            bound: socket.local_addr()?,
+            socket,
+            allows_ipv6,
+        })
+    }
+
+    /// Returns a second handle of the socket. The socket stays bound until both are dropped.
+    pub fn try_clone(&self) -> io::Result<Self> {
+        let socket = std::os::fd::AsFd::as_fd(&self.socket).try_clone_to_owned()?;
+        Ok(Self {
+            name: Arc::clone(&self.name),
+            address: self.address.clone(),
+            bound: self.bound,
+            socket: TcpListener::from_std(socket.into())?,
+            allows_ipv6: self.allows_ipv6,
         })
     }
 }
@@ -150,8 +187,8 @@ impl OpenListeners {
             let is_match =
                 |b: &BoundListener| *b.name == *listener.name && b.address == listener.address;
             let socket = match bound.iter().position(is_match) {
-                Some(at) => Ok(bound.swap_remove(at)),
-                None => BoundListener::bind(listener, config.semantics).await,
+                Some(at) => bound.swap_remove(at).with_families_of(&config).await,
+                None => BoundListener::bind(listener, &config).await,
             };
             let (socket, phases) = match (socket, self.phases(listener).await) {
                 (Ok(socket), Ok(phases)) => (socket, phases),

@@ -3,24 +3,57 @@
 use std::sync::Arc;
 
 use strandline_config::DynamicConfigs;
-use strandline_metadata::{ConfigMap, HISTORY_LEVEL, Image, METADATA_VERSION, REWIND_LEVEL};
+use strandline_metadata::{ConfigMap, ConfigResource, Image, retired};
 use strandline_types::BrokerId;
-
-use crate::features::DEFAULTS_VERSION;
 
 /// Returns the dynamic settings that `image` holds for a broker.
 pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
     let map = |m: Option<&Arc<ConfigMap>>| m.map(|m| (**m).clone()).unwrap_or_default();
+    let own = [ConfigResource::default_broker(), ConfigResource::broker(id)];
+    let implied = retired::implied_settings(image).into_iter();
+    let implied = implied.filter(|setting| own.contains(&setting.resource));
     DynamicConfigs {
         cluster: map(image.configs().default_broker()),
         broker: map(image.configs().broker(id)),
         has_three_brokers: image.cluster().brokers().count() >= 3,
         longest_retention: image.default_retention(),
         broker_defaults: image.broker_defaults(),
-        has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
-        has_second_defaults: image.features().level(DEFAULTS_VERSION) >= 2,
-        has_third_defaults: image.features().level(DEFAULTS_VERSION) >= 3,
-        may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
-        may_compact_tables: image.features().level(METADATA_VERSION) >= REWIND_LEVEL,
+        implied: implied
+            .filter_map(|setting| Some((setting.name, setting.value?)))
+            .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_config::testing::broker_config;
+    use strandline_metadata::{ConfigRecord, FeatureLevelRecord, METADATA_VERSION, Record};
+
+    use super::*;
+
+    // U-1
+    #[test]
+    fn an_older_cluster_has_todays_defaults_except_those_that_open_access() {
+        let config_at = |level, id| {
+            let name = METADATA_VERSION.to_owned();
+            let records = [
+                Record::FeatureLevel(FeatureLevelRecord { name, level }),
+                Record::Config(ConfigRecord {
+                    resource: ConfigResource::broker(BrokerId(1)),
+                    name: "listeners".to_owned(),
+                    value: Some("PLAINTEXT://:1".to_owned()),
+                }),
+            ];
+            let image = Image::empty("cluster").after(&records).unwrap();
+            let dynamic = dynamic_configs(&image, BrokerId(id));
+            broker_config([""; 0]).unwrap().with_dynamic(&dynamic).0
+        };
+        let new = config_at(5, 1).strandline;
+        assert!(new.console_auto_enable && new.listeners_ipv6_enable);
+        let mut expected = new;
+        expected.console_auto_enable = false;
+        assert_eq!(config_at(4, 2).strandline, expected);
+        expected.listeners_ipv6_enable = false;
+        assert_eq!(config_at(4, 1).strandline, expected);
     }
 }

@@ -4,7 +4,7 @@ use strandline_config::{
     BrokerConfig, DynamicConfigs, Overrides, TopicConfig, TopicKind, may_be_secret,
 };
 use strandline_metadata::{
-    ConfigResourceType, DecodeError, Image, Record, decode_records, encode_records,
+    ConfigResourceType, DecodeError, Image, Record, decode_records, encode_records, floor,
 };
 use strandline_security::{seal, unseal};
 use strandline_types::Retention;
@@ -69,7 +69,7 @@ pub fn wrap(records: Vec<u8>, secret: Option<&str>) -> Option<Vec<u8>> {
     })
 }
 
-/// Reverses [`encode`] and [`wrap`].
+/// Reverses [`encode`] and [`wrap`]. Metadata from below the floor is lifted to it (U-3).
 pub fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>, ImageError> {
     let records = match object.split_first() {
         Some((&PLAIN, records)) => decode_records(records),
@@ -79,7 +79,9 @@ pub fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>, ImageE
         }
         _ => return Err(ImageError::Newer("its encoding is unknown".to_owned())),
     };
-    records.map_err(|error: DecodeError| ImageError::Newer(error.to_string()))
+    let mut records = records.map_err(|error: DecodeError| ImageError::Newer(error.to_string()))?;
+    floor::lift(&mut records);
+    Ok(records)
 }
 
 /// Returns the retention of a topic without settings.
@@ -118,7 +120,11 @@ mod tests {
         let exported = |secret: Option<&str>| {
             let object = wrap(encode(&image, secret.is_some()), secret).unwrap();
             assert!(!object.windows(4).any(|window| window == b"MARK"));
-            decode(&object, secret).unwrap()
+            let mut records = decode(&object, secret).unwrap();
+            assert!(
+                matches!(records.pop(), Some(Record::FeatureLevel(lifted)) if lifted.level == 4)
+            );
+            records
         };
         assert_eq!(exported(Some("secret")), all);
         assert_eq!(

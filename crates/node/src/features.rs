@@ -1,26 +1,18 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
-use strandline_config::{BrokerConfig, Semantics};
+use strandline_config::BrokerConfig;
 pub use strandline_metadata::SHARE_VERSION;
 use strandline_metadata::{
-    Image, LATEST_METADATA_VERSION, METADATA_VERSION, SETTINGS_VERSION, SupportedFeature,
+    Image, LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature, retired,
 };
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
-/// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
+/// Level 1 enables consumer groups (KIP-848).
 const GROUP_VERSION: &str = "group.version";
-
-/// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering, and level 2 the scrub.
-/// With level 3, offsets last as long as their records, and a backfill does not expire at once.
-pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
-
-/// Level 1 lets a local cluster without logins serve the console by default. It is separate from the
-/// other defaults, so that adopting those exposes no records.
-pub const CONSOLE_VERSION: &str = "strandline.console.version";
 
 /// Fails with an explanation for the client if consumer groups are disabled.
 pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(), &'static str> {
@@ -39,9 +31,7 @@ pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(
 pub fn require_share_groups(image: &Image) -> Result<(), &'static str> {
     match image.features().level(SHARE_VERSION) {
         1.. => Ok(()),
-        _ => Err(
-            "share groups are disabled: run `strandline features upgrade share.version=2`, after which no node can return to 0.3",
-        ),
+        _ => Err("share groups are disabled: run `strandline features upgrade share.version=2`"),
     }
 }
 
@@ -57,7 +47,7 @@ pub struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub const SUPPORTED: [Supported; 7] = [
+pub const SUPPORTED: [Supported; 4] = [
     Supported {
         name: GROUP_VERSION,
         min: 0,
@@ -69,24 +59,9 @@ pub const SUPPORTED: [Supported; 7] = [
         max: 2,
     },
     Supported {
-        name: CONSOLE_VERSION,
-        min: 0,
-        max: 1,
-    },
-    Supported {
-        name: DEFAULTS_VERSION,
-        min: 0,
-        max: 3,
-    },
-    Supported {
         name: METADATA_VERSION,
         min: 0,
         max: LATEST_METADATA_VERSION,
-    },
-    Supported {
-        name: SETTINGS_VERSION,
-        min: 0,
-        max: 1,
     },
     Supported {
         name: TRANSACTION_VERSION,
@@ -95,26 +70,22 @@ pub const SUPPORTED: [Supported; 7] = [
     },
 ];
 
-/// Returns the supported features for the broker's registration with the controller.
+/// Returns the features for the broker's registration with the controller, including the retired ones.
 pub fn registered() -> Vec<SupportedFeature> {
     let of = |f: &Supported| SupportedFeature {
         name: f.name.to_owned(),
         min: f.min,
         max: f.max,
     };
-    SUPPORTED.iter().map(of).collect()
+    SUPPORTED
+        .iter()
+        .map(of)
+        .chain(retired::features())
+        .collect()
 }
 
 /// Returns the feature levels of a new cluster, which are the highest supported ones.
 pub fn bootstrap() -> Vec<(String, i16)> {
     let newest = SUPPORTED.iter().map(|f| (f.name.to_owned(), f.max));
     newest.collect()
-}
-
-/// Returns how the cluster reads its settings.
-pub fn semantics(image: &Image) -> Semantics {
-    match image.features().level(SETTINGS_VERSION) {
-        0 => Semantics::Legacy,
-        _ => Semantics::Kafka,
-    }
 }

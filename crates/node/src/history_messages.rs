@@ -52,10 +52,8 @@ pub struct Undoable {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unexported: Option<String>,
     /// Whether the change has turned compaction on.
-    #[serde(default)]
     pub starts_compaction: bool,
     /// Whether compaction has run nevertheless, because the topic was empty or has a deadline.
-    #[serde(default)]
     pub is_compacted: bool,
     /// The consumer groups whose offsets are beyond the hidden records. They may have skipped them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -65,8 +63,8 @@ pub struct Undoable {
 /// The partitions that have continued from an earlier end.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Rewinds {
-    /// The highest stamp so far, or `None` if the feature level has no rewinds.
-    pub last_stamp: Option<i64>,
+    /// The highest stamp so far.
+    pub last_stamp: i64,
     /// The latest rewind of each partition.
     pub partitions: Vec<Rewound>,
     /// The partitions with possibly torn transactions.

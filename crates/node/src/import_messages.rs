@@ -96,19 +96,15 @@ pub struct Report {
     /// `None` unless the remainder shrinks, or a plan can predict it.
     pub seconds_left: Option<u64>,
     /// A plan's estimate of the bytes of its new topics.
-    #[serde(default)]
     pub bytes: Option<u64>,
     /// The source's ACLs that this cluster lacks, or will lack after a plan. `None` if they are unknown.
-    #[serde(default)]
     pub left_acls: Option<Vec<LeftAcl>>,
     /// The source's denials that match nothing here, and have no replacement. They prevent a promotion.
     #[serde(default)]
     pub void_denials: Vec<Acl>,
     /// What else a plan has found at the source that is not copied, or does not work here.
-    #[serde(default)]
     pub left_behind: Vec<Finding>,
     /// What may be missing from these two lists.
-    #[serde(default)]
     pub not_checked: Vec<Finding>,
 }
 
@@ -143,7 +139,6 @@ pub struct TopicReport {
     /// The source's settings that the import copies.
     pub settings: BTreeMap<String, String>,
     /// A plan's estimate of its bytes.
-    #[serde(default)]
     pub bytes: Option<u64>,
 }
 

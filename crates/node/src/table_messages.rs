@@ -88,7 +88,6 @@ pub struct StateRequest {
     /// Whether a database's row may lack values.
     pub allows_misfits: bool,
     /// Whether any partition has reported [`StateQuery::lacks_compacted`].
-    #[serde(default)]
     pub lacks_compacted: bool,
 }
 
@@ -108,7 +107,6 @@ pub struct StateQuery {
     /// Whether the retention will remove rows.
     pub may_expire: bool,
     /// Whether compaction may have removed records before the table converted its history.
-    #[serde(default)]
     pub lacks_compacted: bool,
 }
 
@@ -121,23 +119,19 @@ pub struct TableCost {
     pub partitions: usize,
     /// The time between a partition's uploads, in ms.
     pub delay_ms: i64,
-    /// Says whose prices these are. Release 0.5.0 does not send it.
-    #[serde(default)]
-    pub prices: Option<String>,
+    /// Says whose prices these are.
+    pub prices: String,
 }
 
 impl std::fmt::Display for TableCost {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
-            "the table's requests cost about ${:.2} a month (${:.2} per partition) if each partition gets records all the time. A larger strandline.tier.max.delay.ms than {} lowers that, and delays the rows",
+            "the table's requests cost about ${:.2} a month (${:.2} per partition) if each partition gets records all the time. A larger strandline.tier.max.delay.ms than {} lowers that, and delays the rows. The estimate uses {}",
             self.fees,
             self.fees / self.partitions.max(1) as f64,
-            self.delay_ms
-        )?;
-        match &self.prices {
-            Some(prices) => write!(f, ". The estimate uses {prices}"),
-            None => Ok(()),
-        }
+            self.delay_ms,
+            self.prices
+        )
     }
 }

@@ -12,7 +12,9 @@ use crate::batch::{Attributes, Batch, BatchHeader};
 use crate::codec::Compression;
 use crate::compression::{compress, decompress};
 use crate::error::{BatchError, RecordFault};
-use crate::varint::{Cursor, put_varint, put_varlong, varint_len, varlong_len};
+use crate::varint::{
+    put_varint, put_varlong, take_field, take_varint, take_varlong, varint_len, varlong_len,
+};
 
 /// A batch together with its decompressed records.
 #[derive(Debug)]
@@ -312,28 +314,25 @@ fn read<'a>(
     records: &'a [u8],
     begin: usize,
 ) -> Result<RecordSlice<'a>, RecordFault> {
-    let rest = records.get(begin..).unwrap_or_default();
-    let mut cursor = Cursor::new(rest);
-    let length = cursor.varint()?;
+    let mut after = records.get(begin..).unwrap_or_default();
+    let length = take_varint(&mut after)?;
     let size = usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
-    let from = cursor.used();
-    let bytes = rest.get(from..).and_then(|b| b.get(..size));
-    let bytes = bytes.ok_or(RecordFault::Truncated)?;
-    let mismatch = |_| RecordFault::LengthMismatch(length);
-    let mut cursor = Cursor::new(bytes);
-    let attributes = cursor.byte().map_err(mismatch)?;
-    let delta = cursor.varlong()?;
+    let mut rest = after.split_off(..size).ok_or(RecordFault::Truncated)?;
+    let attributes = *rest
+        .split_off_first()
+        .ok_or(RecordFault::LengthMismatch(length))?;
+    let delta = take_varlong(&mut rest)?;
     let timestamp = header
         .base_timestamp
         .checked_add(delta)
         .ok_or(RecordFault::Timestamp(delta))?;
-    let offset_delta = cursor.varint()?;
+    let offset_delta = take_varint(&mut rest)?;
     if !(0..=header.last_offset_delta).contains(&offset_delta) {
         return Err(RecordFault::OffsetDelta(offset_delta));
     }
-    let payload = bytes.get(cursor.used()..).unwrap_or_default();
-    let key = field(&mut cursor, bytes)?;
-    let has_value = field(&mut cursor, bytes)?.is_some();
+    let payload = rest;
+    let key = take_field(&mut rest)?;
+    let has_value = take_field(&mut rest)?.is_some();
     Ok(RecordSlice {
         keyed: KeyedRecord {
             offset: header.base_offset.wrapping_add(i64::from(offset_delta)),
@@ -344,13 +343,9 @@ fn read<'a>(
         offset_delta,
         timestamp,
         begin,
-        end: begin + from + size,
+        end: records.len() - after.len(),
         payload,
     })
-}
-
-fn field<'a>(cursor: &mut Cursor<'_>, bytes: &'a [u8]) -> Result<Option<&'a [u8]>, RecordFault> {
-    Ok(cursor.field()?.and_then(|range| bytes.get(range)))
 }
 
 impl Batch {

@@ -1,5 +1,6 @@
 //! Control batches: the markers that end a transaction (T-41).
 
+use bytes::Buf;
 use strandline_types::{NO_SEQUENCE, ProducerEpoch, ProducerId, TimestampType};
 
 use crate::batch::Batch;
@@ -37,12 +38,12 @@ impl ControlRecordType {
 
     /// Parses the key of a control record. Fails if the key is too short or has a negative version.
     /// Later versions start with the same fields and are accepted.
-    pub fn from_key(key: &[u8]) -> Result<Self, BatchError> {
-        let (version, rest) = split_i16(key, "its key is too short")?;
-        if version < KEY_VERSION {
+    pub fn from_key(mut key: &[u8]) -> Result<Self, BatchError> {
+        let short = |_| BatchError::Control("its key is too short");
+        if key.try_get_i16().map_err(short)? < KEY_VERSION {
             return Err(BatchError::Control("its key has a negative version"));
         }
-        Ok(match split_i16(rest, "its key is too short")?.0 {
+        Ok(match key.try_get_i16().map_err(short)? {
             0 => Self::Abort,
             1 => Self::Commit,
             other => Self::Other(other),
@@ -100,26 +101,16 @@ impl EndTransactionMarker {
             ControlRecordType::Commit => true,
             ControlRecordType::Other(_) => return Ok(None),
         };
-        let value = record.value.ok_or(BatchError::Control("it has no value"))?;
-        let (version, rest) = split_i16(&value, "its value is too short")?;
-        if version < VALUE_VERSION {
+        let mut value = record.value.ok_or(BatchError::Control("it has no value"))?;
+        let short = |_| BatchError::Control("its value is too short");
+        if value.try_get_i16().map_err(short)? < VALUE_VERSION {
             return Err(BatchError::Control("its value has a negative version"));
         }
-        let (epoch, _) = rest
-            .split_first_chunk()
-            .ok_or(BatchError::Control("its value is too short"))?;
         Ok(Some(Self {
             committed,
-            coordinator_epoch: i32::from_be_bytes(*epoch),
+            coordinator_epoch: value.try_get_i32().map_err(short)?,
         }))
     }
-}
-
-fn split_i16<'a>(bytes: &'a [u8], short: &'static str) -> Result<(i16, &'a [u8]), BatchError> {
-    let (value, rest) = bytes
-        .split_first_chunk()
-        .ok_or(BatchError::Control(short))?;
-    Ok((i16::from_be_bytes(*value), rest))
 }
 
 #[cfg(test)]

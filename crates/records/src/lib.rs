@@ -35,7 +35,9 @@ pub use record::{Record, Records, records};
 pub use times::{RecordTimes, TimesFinder};
 pub use validate::options::{CheckDepth, TargetCompression, ValidateOptions};
 pub use validate::{RejectKind, RejectedBatch, validate_produce};
-pub use varint::{put_varint, put_varlong, read_varint, read_varlong, varint_len, varlong_len};
+pub use varint::{
+    put_varint, put_varlong, read_varint, read_varlong, take_varlong, varint_len, varlong_len,
+};
 pub use walk::{
     MAX_LOOKUP_BYTES, RecordHead, RecordPosition, first_record_at_or_after, max_timestamp_record,
     walk,

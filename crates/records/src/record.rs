@@ -10,7 +10,7 @@ use crate::batch::{Batch, BatchHeader};
 use crate::codec::Compression;
 use crate::compression::decompress;
 use crate::error::{BatchError, RecordFault};
-use crate::varint::Cursor;
+use crate::varint::{read_varint, take_field, take_varint, take_varlong};
 use crate::walk::record_timestamp;
 
 /// One record.
@@ -88,11 +88,9 @@ impl std::iter::FusedIterator for Records {}
 
 impl Records {
     fn read(&mut self) -> Result<Record, RecordFault> {
-        let mut cursor = Cursor::new(&self.rest);
-        let length = cursor.varint()?;
+        let (length, begin) = read_varint(&self.rest)?;
         let size = usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
-        let begin = cursor.used();
-        if cursor.remaining() < size {
+        if self.rest.len() - begin < size {
             return Err(RecordFault::Truncated);
         }
         let bytes = self.rest.slice(begin..begin + size);
@@ -108,24 +106,24 @@ impl Records {
 }
 
 fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFault> {
-    let mut cursor = Cursor::new(bytes);
-    cursor.byte()?;
-    let timestamp = record_timestamp(header, cursor.varlong()?)?;
-    let delta = cursor.varint()?;
+    let mut rest = &bytes[..];
+    let _attributes = rest.split_off_first().ok_or(RecordFault::Truncated)?;
+    let timestamp = record_timestamp(header, take_varlong(&mut rest)?)?;
+    let delta = take_varint(&mut rest)?;
     if !(0..=header.last_offset_delta).contains(&delta) {
         return Err(RecordFault::OffsetDelta(delta));
     }
-    let key = field(&mut cursor, bytes)?;
-    let value = field(&mut cursor, bytes)?;
-    let count = cursor.varint()?;
+    let key = field(&mut rest, bytes)?;
+    let value = field(&mut rest, bytes)?;
+    let count = take_varint(&mut rest)?;
     let count = usize::try_from(count).map_err(|_| RecordFault::HeaderCount(count))?;
     // The count is untrusted. A header has at least two bytes, which bounds the allocation.
-    let mut headers = Vec::with_capacity(count.min(cursor.remaining() / 2));
+    let mut headers = Vec::with_capacity(count.min(rest.len() / 2));
     for _ in 0..count {
-        let key = field(&mut cursor, bytes)?.ok_or(RecordFault::HeaderKey(-1))?;
-        headers.push((key, field(&mut cursor, bytes)?));
+        let key = field(&mut rest, bytes)?.ok_or(RecordFault::HeaderKey(-1))?;
+        headers.push((key, field(&mut rest, bytes)?));
     }
-    if cursor.remaining() != 0 {
+    if !rest.is_empty() {
         return Err(RecordFault::LengthMismatch(bytes.len() as i32));
     }
     let offset = header.base_offset.wrapping_add(i64::from(delta));
@@ -138,8 +136,9 @@ fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFaul
     })
 }
 
-fn field(cursor: &mut Cursor<'_>, bytes: &Bytes) -> Result<Option<Bytes>, RecordFault> {
-    Ok(cursor.field()?.map(|range| bytes.slice(range)))
+/// `rest` is a part of `bytes`.
+fn field(rest: &mut &[u8], bytes: &Bytes) -> Result<Option<Bytes>, RecordFault> {
+    Ok(take_field(rest)?.map(|field| bytes.slice_ref(field)))
 }
 
 #[cfg(test)]

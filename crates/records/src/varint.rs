@@ -2,8 +2,6 @@
 //! accepted.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-use std::ops::Range;
-
 use strandline_types::varint;
 
 use crate::error::RecordFault;
@@ -93,72 +91,32 @@ fn unsigned_len(value: u64) -> usize {
     (64 - (value | 1).leading_zeros()).div_ceil(7) as usize
 }
 
-/// Reads the fields of a record from the front of a slice.
-pub(crate) struct Cursor<'a> {
-    rest: &'a [u8],
-    used: usize,
+/// Like [`read_varint`], but removes the value from `rest`.
+#[inline]
+pub(crate) fn take_varint(rest: &mut &[u8]) -> Result<i32, RecordFault> {
+    let (value, used) = read_varint(rest)?;
+    *rest = rest.get(used..).ok_or(RecordFault::Truncated)?;
+    Ok(value)
 }
 
-impl<'a> Cursor<'a> {
-    #[inline]
-    pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self {
-            rest: bytes,
-            used: 0,
-        }
-    }
+/// Like [`read_varlong`], but removes the value from `rest`.
+#[inline]
+pub fn take_varlong(rest: &mut &[u8]) -> Result<i64, RecordFault> {
+    let (value, used) = read_varlong(rest)?;
+    *rest = rest.get(used..).ok_or(RecordFault::Truncated)?;
+    Ok(value)
+}
 
-    /// Bytes read so far.
-    #[inline]
-    pub(crate) fn used(&self) -> usize {
-        self.used
+/// Takes a field that starts with its length. Returns `None` for null.
+pub(crate) fn take_field<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RecordFault> {
+    let size = take_varint(rest)?;
+    if size == -1 {
+        return Ok(None);
     }
-
-    /// Bytes left.
-    pub(crate) fn remaining(&self) -> usize {
-        self.rest.len()
-    }
-
-    #[inline]
-    pub(crate) fn byte(&mut self) -> Result<u8, RecordFault> {
-        let (&byte, rest) = self.rest.split_first().ok_or(RecordFault::Truncated)?;
-        self.rest = rest;
-        self.used += 1;
-        Ok(byte)
-    }
-
-    #[inline]
-    pub(crate) fn varint(&mut self) -> Result<i32, RecordFault> {
-        let (value, used) = read_varint(self.rest)?;
-        self.skip(used)?;
-        Ok(value)
-    }
-
-    #[inline]
-    pub(crate) fn varlong(&mut self) -> Result<i64, RecordFault> {
-        let (value, used) = read_varlong(self.rest)?;
-        self.skip(used)?;
-        Ok(value)
-    }
-
-    #[inline]
-    pub(crate) fn skip(&mut self, count: usize) -> Result<(), RecordFault> {
-        self.rest = self.rest.get(count..).ok_or(RecordFault::Truncated)?;
-        self.used += count;
-        Ok(())
-    }
-
-    /// Skips a field that starts with its length. Returns the range of its bytes, or `None` for null.
-    pub(crate) fn field(&mut self) -> Result<Option<Range<usize>>, RecordFault> {
-        let size = self.varint()?;
-        if size == -1 {
-            return Ok(None);
-        }
-        let count = usize::try_from(size).map_err(|_| RecordFault::FieldLength(size))?;
-        let begin = self.used();
-        self.skip(count)?;
-        Ok(Some(begin..self.used()))
-    }
+    let count = usize::try_from(size).map_err(|_| RecordFault::FieldLength(size))?;
+    rest.split_off(..count)
+        .ok_or(RecordFault::Truncated)
+        .map(Some)
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use bytes::{BufMut, Bytes};
-use strandline_records::{put_varlong, read_varlong};
+use bytes::{Buf, BufMut, Bytes};
+use strandline_records::{put_varlong, take_varlong};
 use strandline_types::{Offset, Retention, TopicId, TopicName};
 use uuid::Uuid;
 
@@ -25,6 +25,7 @@ const CONTENTS: [Content; 4] = [
     Content::Untiered,
     Content::OnlyTiered,
 ];
+const TRUNCATED: &str = "it is truncated";
 
 type Parsed<T> = Result<T, &'static str>;
 
@@ -33,10 +34,7 @@ impl Cut {
     pub fn encode(&self) -> Bytes {
         let mut out = Writer(Vec::new());
         out.0.put_slice(MAGIC);
-        let has_epochs = self
-            .logs()
-            .any(|log| log.leader_epoch.is_some() || log.is_final || log.complete_ms.is_some());
-        out.0.put_u16(if has_epochs { VERSION } else { 1 });
+        out.0.put_u16(VERSION);
         out.0.put_u16(1);
         out.unsigned(self.number);
         out.0.put_slice(self.bucket_id.as_bytes());
@@ -62,7 +60,7 @@ impl Cut {
                 out.log(log, &indexes);
             }
         }
-        for log in self.logs().filter(|_| has_epochs) {
+        for log in self.logs() {
             out.numbers([
                 log.leader_epoch.unwrap_or(-1).into(),
                 log.is_final.into(),
@@ -81,9 +79,9 @@ impl Cut {
             why: why.to_owned(),
         };
         let split = bytes.split_last_chunk();
-        let (body, crc) = split.ok_or_else(|| damaged("it is truncated"))?;
+        let (body, crc) = split.ok_or_else(|| damaged(TRUNCATED))?;
         let split = body.split_first_chunk::<HEAD_BYTES>();
-        let (head, rest) = split.ok_or_else(|| damaged("it is truncated"))?;
+        let (head, mut rest) = split.ok_or_else(|| damaged(TRUNCATED))?;
         if !head.starts_with(MAGIC) {
             return Err(damaged("it is not a cut"));
         }
@@ -97,7 +95,7 @@ impl Cut {
         }
         // A newer version may add fields at the end.
         let written = u16::from_be_bytes([head[8], head[9]]);
-        Reader(rest).cut(written).map_err(damaged)
+        take_cut(&mut rest, written).map_err(damaged)
     }
 }
 
@@ -155,131 +153,126 @@ impl Writer {
     }
 }
 
-struct Reader<'a>(&'a [u8]);
+fn take_number(rest: &mut &[u8]) -> Parsed<i64> {
+    take_varlong(rest).map_err(|_| "a number is invalid")
+}
 
-impl Reader<'_> {
-    fn number(&mut self) -> Parsed<i64> {
-        let (number, len) = read_varlong(self.0).map_err(|_| "a number is invalid")?;
-        self.0 = self.0.get(len..).unwrap_or_default();
-        Ok(number)
-    }
+fn take_offset(rest: &mut &[u8]) -> Parsed<Offset> {
+    let number = take_number(rest)?;
+    let is_valid = (0..MAX_NUMBER).contains(&number);
+    is_valid.then_some(number).ok_or("a number is out of range")
+}
 
-    fn offset(&mut self) -> Parsed<Offset> {
-        let number = self.number()?;
-        let is_valid = (0..MAX_NUMBER).contains(&number);
-        is_valid.then_some(number).ok_or("a number is out of range")
-    }
+fn take_unsigned(rest: &mut &[u8]) -> Parsed<u64> {
+    take_offset(rest).map(i64::cast_unsigned)
+}
 
-    fn unsigned(&mut self) -> Parsed<u64> {
-        self.offset().map(i64::cast_unsigned)
-    }
+fn take_narrow<T: TryFrom<i64>>(rest: &mut &[u8]) -> Parsed<T> {
+    T::try_from(take_number(rest)?).map_err(|_| "a number is out of range")
+}
 
-    fn narrow<T: TryFrom<i64>>(&mut self) -> Parsed<T> {
-        T::try_from(self.number()?).map_err(|_| "a number is out of range")
-    }
+fn take_uuid(rest: &mut &[u8]) -> Parsed<Uuid> {
+    rest.try_get_u128()
+        .map(Uuid::from_u128)
+        .map_err(|_| TRUNCATED)
+}
 
-    fn array<const N: usize>(&mut self) -> Parsed<[u8; N]> {
-        let (head, rest) = self.0.split_first_chunk().ok_or("it is truncated")?;
-        self.0 = rest;
-        Ok(*head)
-    }
+/// Allocates only for the items that are present, so a wrong count costs no memory.
+fn take_list<T>(rest: &mut &[u8], mut item: impl FnMut(&mut &[u8]) -> Parsed<T>) -> Parsed<Vec<T>> {
+    (0..take_unsigned(rest)?).map(|_| item(rest)).collect()
+}
 
-    /// Allocates only for the items that are present, so a wrong count costs no memory.
-    fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
-        (0..self.unsigned()?).map(|_| item(self)).collect()
+fn take_cut(rest: &mut &[u8], version: u16) -> Parsed<Cut> {
+    let mut cut = Cut {
+        number: take_unsigned(rest)?,
+        bucket_id: take_uuid(rest)?,
+        taken_ms: take_offset(rest)?,
+        rebuilds: take_narrow(rest)?,
+        retention: Retention {
+            ms: take_number(rest)?,
+            bytes: take_number(rest)?,
+        },
+        metadata_offset: take_offset(rest)?,
+        metadata: take_object(rest)?,
+        ..Cut::default()
+    };
+    let objects = take_list(rest, take_object)?;
+    cut.topics = take_list(rest, |rest| take_topic(rest, &objects))?
+        .into_iter()
+        .collect();
+    cut.objects = objects.iter().map(|object| (object.id, *object)).collect();
+    if cut.objects.len() != objects.len() {
+        return Err("an object is listed twice");
     }
+    for log in cut.logs_mut().filter(|_| version >= 2) {
+        log.leader_epoch = Some(take_narrow(rest)?).filter(|epoch| *epoch >= 0);
+        log.is_final = take_number(rest)? == 1;
+        log.complete_ms = Some(take_number(rest)?).filter(|ms| *ms >= 0);
+    }
+    Ok(cut)
+}
 
-    fn cut(&mut self, version: u16) -> Parsed<Cut> {
-        let mut cut = Cut {
-            number: self.unsigned()?,
-            bucket_id: Uuid::from_bytes(self.array()?),
-            taken_ms: self.offset()?,
-            rebuilds: self.narrow()?,
-            retention: Retention {
-                ms: self.number()?,
-                bytes: self.number()?,
-            },
-            metadata_offset: self.offset()?,
-            metadata: self.object()?,
-            ..Cut::default()
-        };
-        let objects = self.list(Self::object)?;
-        cut.topics = self.list(|r| r.topic(&objects))?.into_iter().collect();
-        cut.objects = objects.iter().map(|object| (object.id, *object)).collect();
-        if cut.objects.len() != objects.len() {
-            return Err("an object is listed twice");
-        }
-        for log in cut.logs_mut().filter(|_| version >= 2) {
-            log.leader_epoch = Some(self.narrow()?).filter(|epoch| *epoch >= 0);
-            log.is_final = self.number()? == 1;
-            log.complete_ms = Some(self.number()?).filter(|ms| *ms >= 0);
-        }
-        Ok(cut)
-    }
+fn take_object(rest: &mut &[u8]) -> Parsed<StoredObject> {
+    let object = StoredObject {
+        id: ObjectId {
+            cut: take_unsigned(rest)?,
+            random: rest.try_get_u64().map_err(|_| TRUNCATED)?,
+        },
+        bytes: take_unsigned(rest)?,
+        crc: rest.try_get_u32().map_err(|_| TRUNCATED)?,
+        created_ms: take_offset(rest)?,
+    };
+    let is_valid = object.bytes <= MAX_OBJECT_BYTES;
+    is_valid.then_some(object).ok_or("an object is too large")
+}
 
-    fn object(&mut self) -> Parsed<StoredObject> {
-        let object = StoredObject {
-            id: ObjectId {
-                cut: self.unsigned()?,
-                random: u64::from_be_bytes(self.array()?),
-            },
-            bytes: self.unsigned()?,
-            crc: u32::from_be_bytes(self.array()?),
-            created_ms: self.offset()?,
-        };
-        let is_valid = object.bytes <= MAX_OBJECT_BYTES;
-        is_valid.then_some(object).ok_or("an object is too large")
-    }
+fn take_topic(rest: &mut &[u8], objects: &[StoredObject]) -> Parsed<(TopicId, ExportedTopic)> {
+    let id = TopicId(take_uuid(rest)?);
+    let len: usize = take_narrow(rest)?;
+    let name = rest.split_off(..len).ok_or(TRUNCATED)?;
+    let name = std::str::from_utf8(name).ok();
+    let name = name.and_then(|name| TopicName::new(name).ok());
+    let topic = ExportedTopic {
+        name: name.ok_or("a topic's name is invalid")?,
+        partitions: take_list(rest, |rest| take_log(rest, objects))?,
+    };
+    Ok((id, topic))
+}
 
-    fn topic(&mut self, objects: &[StoredObject]) -> Parsed<(TopicId, ExportedTopic)> {
-        let id = TopicId(Uuid::from_bytes(self.array()?));
-        let len = self.narrow()?;
-        let (name, rest) = self.0.split_at_checked(len).ok_or("it is truncated")?;
-        self.0 = rest;
-        let name = std::str::from_utf8(name).ok();
-        let name = name.and_then(|name| TopicName::new(name).ok());
-        let topic = ExportedTopic {
-            name: name.ok_or("a topic's name is invalid")?,
-            partitions: self.list(|r| r.log(objects))?,
-        };
-        Ok((id, topic))
-    }
+fn take_log(rest: &mut &[u8], objects: &[StoredObject]) -> Parsed<ExportedLog> {
+    let content = CONTENTS.get(take_narrow::<usize>(rest)?);
+    let mut previous = 0;
+    Ok(ExportedLog {
+        content: *content.ok_or("a partition's content is unknown")?,
+        log_start_offset: take_offset(rest)?,
+        tiered_end: take_offset(rest)?,
+        end_offset: take_offset(rest)?,
+        last_epoch: take_narrow(rest)?,
+        stale_since_ms: Some(take_number(rest)?).filter(|ms| *ms >= 0),
+        pieces: take_list(rest, |rest| {
+            let piece = take_piece(rest, objects, previous)?;
+            previous = piece.next_offset;
+            Ok(piece)
+        })?,
+        ..ExportedLog::default()
+    })
+}
 
-    fn log(&mut self, objects: &[StoredObject]) -> Parsed<ExportedLog> {
-        let content = CONTENTS.get(self.narrow::<usize>()?);
-        let mut previous = 0;
-        Ok(ExportedLog {
-            content: *content.ok_or("a partition's content is unknown")?,
-            log_start_offset: self.offset()?,
-            tiered_end: self.offset()?,
-            end_offset: self.offset()?,
-            last_epoch: self.narrow()?,
-            stale_since_ms: Some(self.number()?).filter(|ms| *ms >= 0),
-            pieces: self.list(|r| {
-                let piece = r.piece(objects, previous)?;
-                previous = piece.next_offset;
-                Ok(piece)
-            })?,
-            ..ExportedLog::default()
-        })
+fn take_piece(rest: &mut &[u8], objects: &[StoredObject], previous: Offset) -> Parsed<Piece> {
+    let object = objects.get(take_narrow::<usize>(rest)?);
+    let object = object.ok_or("a piece has no object")?;
+    let position = take_unsigned(rest)?;
+    let bytes = take_unsigned(rest)?;
+    let base_offset = previous + take_offset(rest)?;
+    let next_offset = base_offset + take_offset(rest)?;
+    if position + bytes > object.bytes || next_offset >= MAX_NUMBER {
+        return Err("a piece is out of range");
     }
-
-    fn piece(&mut self, objects: &[StoredObject], previous: Offset) -> Parsed<Piece> {
-        let object = objects.get(self.narrow::<usize>()?);
-        let object = object.ok_or("a piece has no object")?;
-        let position = self.unsigned()?;
-        let bytes = self.unsigned()?;
-        let base_offset = previous + self.offset()?;
-        let next_offset = base_offset + self.offset()?;
-        if position + bytes > object.bytes || next_offset >= MAX_NUMBER {
-            return Err("a piece is out of range");
-        }
-        Ok(Piece {
-            object: object.id,
-            position,
-            bytes,
-            base_offset,
-            next_offset,
-        })
-    }
+    Ok(Piece {
+        object: object.id,
+        position,
+        bytes,
+        base_offset,
+        next_offset,
+    })
 }

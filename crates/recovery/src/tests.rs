@@ -89,7 +89,7 @@ async fn a_cut_survives_encoding_and_any_damage_is_detected() {
     let mut cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
     cut.retention = Retention { ms: -1, bytes: 9 };
     cut.logs_mut().for_each(|log| log.stale_since_ms = Some(5));
-    assert_eq!(cut.encode()[8..12], [0, 1, 0, 1]);
+    assert_eq!(cut.encode()[8..12], [0, 2, 0, 1]);
     let log = cut.logs_mut().last().unwrap();
     log.leader_epoch = Some(7);
     log.is_final = true;

@@ -38,10 +38,8 @@ pub struct Update {
     /// The state, with only the new pieces.
     pub log: ExportedLog,
     /// Whether the log has lost records of the old pieces, or has others at their offsets (H-4).
-    #[serde(default)]
     pub goes_back: bool,
     /// Whether replaced and tiered pieces must leave the bucket soon, because of `max.compaction.lag.ms`.
-    #[serde(default)]
     pub must_erase: bool,
     /// If set, the new pieces replace the old ones from this offset on.
     #[serde(default, skip_serializing_if = "Option::is_none")]

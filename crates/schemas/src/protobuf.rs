@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use prost_reflect::{DescriptorPool, DynamicMessage, FileDescriptor, MessageDescriptor};
-use strandline_records::read_varlong;
+use strandline_records::take_varlong;
 use strandline_types::DataType;
 
 use crate::datum::{Decoded, Undecodable};
@@ -146,9 +146,7 @@ pub(crate) fn split_selector(frame: Frame<'_>) -> Option<(&[u8], &[u8])> {
 }
 
 fn take_number(bytes: &mut &[u8]) -> Option<usize> {
-    let (number, used) = read_varlong(bytes).ok()?;
-    *bytes = bytes.get(used..)?;
-    number.try_into().ok()
+    take_varlong(bytes).ok()?.try_into().ok()
 }
 
 fn no_message() -> Undecodable {

@@ -1,9 +1,7 @@
 //! Runs the replication simulation.
 
 use strandline_bucket::BucketErrorKind;
-use strandline_config::{
-    BrokerConfig, DynamicConfigs, Machine, Overrides, Sources, TopicConfig, TopicKind,
-};
+use strandline_config::{BrokerConfig, Machine, Overrides, Sources, TopicConfig, TopicKind};
 use strandline_metadata::RequestError;
 use strandline_simulation::{ShortSegments, StartFault, World, default_settings, for_each_seed};
 
@@ -68,12 +66,8 @@ fn the_simulated_defaults_are_those_of_a_new_cluster() {
         host_name: "box".into(),
         current_dir: "/data".into(),
     };
-    let dynamic = DynamicConfigs {
-        has_new_defaults: true,
-        ..DynamicConfigs::default()
-    };
     let loaded = BrokerConfig::load(&Sources::default(), &machine).unwrap();
-    let (broker, _) = loaded.config.with_dynamic(&dynamic);
+    let broker = loaded.config;
     let topic = TopicConfig::resolve(&Overrides::default(), &broker, TopicKind::User).unwrap();
     let ours = default_settings();
     assert_eq!(

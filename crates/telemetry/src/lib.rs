@@ -8,7 +8,6 @@ pub mod data_log;
 mod latencies;
 mod loggers;
 mod metric_set;
-mod moved_targets;
 mod page;
 mod registry;
 mod terminal;

@@ -2,13 +2,12 @@
 
 use std::io::IsTerminal as _;
 
-use tracing_subscriber::filter::{EnvFilter, ParseError};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::filter::{EnvFilter, FilterExt as _, LevelFilter, ParseError, filter_fn};
+use tracing_subscriber::layer::{Filter, SubscriberExt as _};
 use tracing_subscriber::util::{SubscriberInitExt as _, TryInitError};
 use tracing_subscriber::{Layer, fmt, registry, reload};
 
 use crate::loggers;
-use crate::moved_targets::with_current_paths;
 use crate::terminal::Escaping;
 
 /// Default log levels for noisy dependencies. The user's filter can override them by name.
@@ -66,13 +65,21 @@ pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
             .with_current_span(false)
             .boxed(),
     };
-    registry().with(lines.with_filter(filter)).try_init()?;
+    registry()
+        .with(lines.with_filter(without_secrets(filter)))
+        .try_init()?;
     let install = move |directives: &str| {
         // This fails only if the subscriber is gone, and then nothing is logged anyway.
-        let _ = handle.reload(EnvFilter::new(with_current_paths(directives)));
+        let _ = handle.reload(EnvFilter::new(directives));
     };
     loggers::register(initial, Box::new(install));
     Ok(())
+}
+
+/// Silences AWS's crates, whatever `filter` says. They log whole requests and responses, with their tokens.
+fn without_secrets<S>(filter: impl Filter<S>) -> impl Filter<S> {
+    let others = filter_fn(|event| !event.target().starts_with("aws_"));
+    filter.and(others.with_max_level_hint(LevelFilter::TRACE))
 }
 
 fn directives(filter: &str) -> String {
@@ -81,11 +88,9 @@ fn directives(filter: &str) -> String {
 }
 
 fn build_filter(filter: &str) -> Result<EnvFilter, InitError> {
-    EnvFilter::try_new(with_current_paths(&directives(filter))).map_err(|source| {
-        InitError::Filter {
-            filter: filter.to_owned(),
-            source,
-        }
+    EnvFilter::try_new(directives(filter)).map_err(|source| InitError::Filter {
+        filter: filter.to_owned(),
+        source,
     })
 }
 
@@ -121,7 +126,8 @@ mod tests {
     fn log_output(filter: &str) -> String {
         let sink = Sink::default();
         let lines = fmt::layer().with_ansi(false).with_writer(sink.clone());
-        let subscriber = registry().with(lines.with_filter(build_filter(filter).unwrap()));
+        let filter = without_secrets(build_filter(filter).unwrap());
+        let subscriber = registry().with(lines.with_filter(filter));
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(target: "strandline_broker", "ours at info");
             tracing::debug!(target: "strandline_broker", "ours at debug");
@@ -131,6 +137,7 @@ mod tests {
             tracing::error!(target: "openraft::raft::raft_inner", "harmless");
             tracing::error!(target: "openraft::raft::api::management", "harmless");
             tracing::error!(target: "openraft::core::heartbeat::worker", "harmless");
+            tracing::error!(target: "aws_smithy_runtime::client", "a token");
         });
         let bytes = sink.0.lock().clone();
         String::from_utf8(bytes).unwrap()
@@ -161,6 +168,13 @@ mod tests {
             !text.contains("ours at info") && text.contains("theirs at info"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn no_filter_enables_the_crates_of_aws() {
+        let text = log_output("trace,aws_smithy_runtime::client=trace");
+        assert!(text.contains("ours at debug"), "{text}");
+        assert!(!text.contains("a token"), "{text}");
     }
 
     #[test]

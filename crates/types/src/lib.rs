@@ -1,10 +1,11 @@
-//! Identifiers, offsets, enums and the rate limiter that the Strandline crates share.
+//! Identifiers, offsets, enums, the rate limiter and the back-off that the Strandline crates share.
 //!
 //! This crate has no I/O or async code.
 
 mod acl;
 mod allowance;
 mod arrival;
+mod backoff;
 mod broker_list;
 mod cluster_id;
 mod data_type;
@@ -28,6 +29,7 @@ pub use acl::{
 };
 pub use allowance::{Allowance, Rate};
 pub use arrival::{ArrivalGrace, Exempt, SegmentArrival, SegmentTimes};
+pub use backoff::BackoffOptions;
 pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
 pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};

@@ -12,9 +12,9 @@
 //! The same schemas translate the versions that the decoder does not know.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod cursor;
 mod messages;
 mod schema;
+mod take;
 #[cfg(test)]
 mod tests;
 mod translator;

@@ -1,5 +1,7 @@
 //! Errors from decoding and encoding protocol messages.
 
+use bytes::TryGetError;
+
 /// A protocol error. Every such error closes the connection (W-1, W-7).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
@@ -115,4 +117,14 @@ pub enum BodyFault {
     /// A tagged field has trailing bytes.
     #[error("{0} bytes are left over")]
     LeftOver(usize),
+}
+
+impl From<TryGetError> for BodyFault {
+    #[inline]
+    fn from(error: TryGetError) -> Self {
+        Self::Truncated {
+            needed: error.requested,
+            left: error.available,
+        }
+    }
 }

@@ -24,7 +24,7 @@ pub fn encode_node_check(
 }
 
 /// Returns `true` if the response to [`encode_node_check`] comes from another node. The frame has no
-/// length prefix. A broker that lacks the version passes the check.
+/// length prefix. A broker that lacks the version is not of this cluster.
 pub fn is_other_node(frame: &[u8]) -> bool {
-    frame.get(4..6) == Some(&ErrorCode::RebootstrapRequired.code().to_be_bytes())
+    frame.get(4..6) != Some(&ErrorCode::None.code().to_be_bytes())
 }

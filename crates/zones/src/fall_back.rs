@@ -2,11 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use strandline_types::BackoffOptions;
+
 const MAX_FAILURES: u32 = 3;
 const SLOW_LATENCY: Duration = Duration::from_millis(400);
 const SLOW_BYTES_PER_SECOND: f64 = 40e6;
-const FIRST_PAUSE: Duration = Duration::from_secs(2);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_secs(2), Duration::from_secs(60));
 /// After this time without a fall-back, the next pause is short again.
 const SETTLED: Duration = Duration::from_secs(300);
 
@@ -32,16 +34,18 @@ impl Failures {
 
 /// The pauses before the tests. They also grow if the store passes its tests but fails real parcels.
 #[derive(Debug, Default)]
-pub(crate) struct Pauses(Option<(Duration, Instant)>);
+pub(crate) struct Pauses {
+    count: u32,
+    last_began: Option<Instant>,
+}
 
 impl Pauses {
     pub(crate) fn next(&mut self, now: Instant) -> Duration {
-        let pause = match self.0 {
-            Some((last, at)) if now - at < SETTLED => (last * 2).min(LONGEST_PAUSE),
-            _ => FIRST_PAUSE,
+        self.count = match self.last_began.replace(now) {
+            Some(began) if now - began < SETTLED => self.count.saturating_add(1),
+            _ => 1,
         };
-        self.0 = Some((pause, now));
-        pause
+        BACKOFF.delay(self.count)
     }
 }
 
@@ -63,6 +67,6 @@ mod tests {
         let now = Instant::now();
         let seconds = [(); 7].map(|()| pauses.next(now).as_secs());
         assert_eq!(seconds, [2, 4, 8, 16, 32, 60, 60]);
-        assert_eq!(pauses.next(now + SETTLED), FIRST_PAUSE);
+        assert_eq!(pauses.next(now + SETTLED), BACKOFF.base);
     }
 }

@@ -14,8 +14,8 @@ use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
 use crate::record::{
     BrokerDefaultsRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
-    BrokerRetentionRecord, BucketRecord, HISTORY_LEVEL, Listener, METADATA_VERSION, REWIND_LEVEL,
-    Record, RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
+    BrokerRetentionRecord, BucketRecord, Listener, Record, RegisterBrokerRecord, SupportedFeature,
+    UnregisterBrokerRecord,
 };
 
 /// A request to register a broker.
@@ -95,7 +95,7 @@ pub(crate) fn register(
             .and_then(|retention| retention_record(image, broker_id, retention)),
     );
     let has_new_defaults = previous.map_or(&[][..], |broker| &broker.defaults) != request.defaults;
-    if has_new_defaults && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+    if has_new_defaults {
         let defaults = request.defaults.clone();
         records.push(Record::BrokerDefaults(Box::new(BrokerDefaultsRecord {
             broker_id,
@@ -120,7 +120,7 @@ pub(crate) fn register(
     Ok((records, broker_epoch))
 }
 
-/// Registers the default retention of a broker that started before the feature level allowed it.
+/// Registers the default retention of a 0.6.0 broker that started below the floor.
 pub(crate) fn set_retention(image: &Image, request: &BrokerRetentionRecord) -> Decision<()> {
     let id = request.broker_id;
     let is_registered = image.cluster().broker(id).is_some();
@@ -143,12 +143,11 @@ fn retention_record(image: &Image, broker_id: BrokerId, retention: Retention) ->
         .cluster()
         .broker(broker_id)
         .and_then(|broker| broker.retention);
-    let is_allowed = image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
     let record = BrokerRetentionRecord {
         broker_id,
         retention,
     };
-    (is_allowed && known != Some(retention)).then_some(Record::BrokerRetention(record))
+    (known != Some(retention)).then_some(Record::BrokerRetention(record))
 }
 
 pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestError> {
@@ -161,7 +160,7 @@ pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestE
 pub(crate) fn elect_missing_leaders(image: &Image, validator: &dyn ConfigValidator) -> Vec<Record> {
     let may_lead = |id| image.cluster().is_alive(id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || elect_unclean_now(image, state, rules, may_lead);
+        let unclean = || elect_unclean_now(state, rules, may_lead);
         state.returned(may_lead).or_else(unclean)
     })
 }
@@ -174,7 +173,7 @@ fn fail_over_from(
 ) -> Vec<Record> {
     let may_lead = may_lead_without(image.cluster(), broker_id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || elect_unclean_now(image, state, rules, may_lead);
+        let unclean = || elect_unclean_now(state, rules, may_lead);
         let without = state.without(broker_id, rules.min_in_sync, may_lead);
         without.or_else(unclean)
     })

@@ -6,6 +6,7 @@ use strandline_types::BrokerId;
 
 use crate::controller::{ConfigValidator, Decision, cluster};
 use crate::error::RequestError;
+use crate::floor;
 use crate::image::{CORDONED, Image, PartitionImage, TopicImage};
 use crate::record::{BrokerDrainRecord, ConfigRecord, ConfigResource, Record};
 
@@ -62,6 +63,11 @@ pub(crate) fn remove(image: &Image, id: BrokerId, validator: &dyn ConfigValidato
         let text = format!("cannot unregister broker {id}: {problem}");
         Err(RequestError::PolicyViolation(text))
     };
+    // U-4: no broker drains below the floor.
+    let instead = |drain: String| match floor::is_below(image) {
+        true => format!("start it, or an empty node with node.id={id}"),
+        false => drain,
+    };
     let is_registered = |id: &&BrokerId| image.cluster().broker(**id).is_some();
     let is_last = |partition: &PartitionImage| {
         let complete = partition.isr.iter().chain(partition.eligible());
@@ -69,8 +75,11 @@ pub(crate) fn remove(image: &Image, id: BrokerId, validator: &dyn ConfigValidato
     };
     if let Some((topic, index, _)) = held().find(|(.., partition)| is_last(partition)) {
         return refuse(format!(
-            "it has the last in-sync replica of {}-{index}: run 'strandline drain {id}' while the broker is running",
-            topic.name()
+            "it has the last in-sync replica of {}-{index}: {}",
+            topic.name(),
+            instead(format!(
+                "run 'strandline drain {id}' while the broker is running"
+            ))
         ));
     }
     let is_fenced = image
@@ -80,9 +89,10 @@ pub(crate) fn remove(image: &Image, id: BrokerId, validator: &dyn ConfigValidato
     let is_awaited = is_fenced && held().any(|(.., partition)| partition.leader.is_none());
     if let Some((topic, index, _)) = held().next().filter(|_| !is_awaited) {
         return refuse(format!(
-            "it still holds {} replicas, such as {}-{index}: run 'strandline drain {id}' first",
+            "it still holds {} replicas, such as {}-{index}: {}",
             held().count(),
-            topic.name()
+            topic.name(),
+            instead(format!("run 'strandline drain {id}' first"))
         ));
     }
     // A later broker with the same id must not inherit the cordon.

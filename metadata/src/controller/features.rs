@@ -7,10 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::controller::Decision;
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{
-    FeatureLevelRecord, METADATA_VERSION, Record, SETTINGS_VERSION, SHARE_VERSION,
-};
+use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record};
 use crate::redundancy::{TWO_COPIES_LEVEL, remove_lowered_minimums};
+use crate::retired;
 
 /// One feature of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,9 +42,9 @@ pub(crate) fn update(
         }
         let refuse = |text| Err(RequestError::InvalidUpdateVersion(text));
         let current = image.features().level(name);
-        if *level != current && name == SETTINGS_VERSION {
+        if retired::is_feature(name) {
             return refuse(format!(
-                "feature '{name}' cannot be changed, because it decides where the nodes' directories are"
+                "feature '{name}' has no effect, because all clusters have the same defaults"
             ));
         }
         if *level < current && name == METADATA_VERSION {
@@ -86,6 +85,9 @@ pub(crate) fn update(
         if name == METADATA_VERSION && *level >= TWO_COPIES_LEVEL {
             records.extend(remove_lowered_minimums(image));
         }
+        if name == METADATA_VERSION && *level >= retired::REMOVAL_LEVEL {
+            records.extend(retired::remove(image));
+        }
     }
     if validate_only {
         records.clear();
@@ -97,15 +99,6 @@ pub(crate) fn update(
 /// request passes this gate, so older nodes can read the metadata until the level is raised.
 pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let (records, reply) = decision?;
-    let share_level = image.features().level(SHARE_VERSION);
-    if let Some(name) = records
-        .iter()
-        .find_map(|record| record.share_setting(share_level))
-    {
-        return Err(RequestError::InvalidConfig(format!(
-            "{name} needs a higher feature level: run `strandline features upgrade {SHARE_VERSION}=2`, after which no node can return to 0.3"
-        )));
-    }
     let mut level = image.features().level(METADATA_VERSION);
     for record in &records {
         match record {

@@ -16,9 +16,7 @@ use crate::controller::topics::{
 use crate::controller::{ConfigValidator, Decision, MAX_RECORDS_PER_USER_OP, acls};
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{
-    ImportRecord, METADATA_VERSION, REWIND_LEVEL, Record, RemoveTopicRecord, TopicImport,
-};
+use crate::record::{ImportRecord, Record, RemoveTopicRecord, TopicImport};
 
 /// A request about the import. It ignores the topics that are not copies.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -34,7 +32,7 @@ pub enum ChangeImport {
     /// Lets partitions continue at a later offset of the source, and ends their stops. Each has the
     /// first offset that it lacks, and the new start. An empty range only removes copied records.
     Skip(TopicId, BTreeMap<i32, Range<Offset>>),
-    /// Notes that a partition's records below this offset need a comparison. It needs level 3.
+    /// Notes that a partition's records below this offset need a comparison.
     Doubt(TopicId, i32, Offset),
     /// Notes that they have passed it.
     Confirm(TopicId, i32, Offset),
@@ -50,7 +48,7 @@ pub enum ChangeImport {
         promotes: bool,
         /// Whether the import ends too. That cancels its other topics.
         is_last: bool,
-        /// The time of a promotion. It needs level 3.
+        /// The time of a promotion.
         #[serde(default)]
         at_ms: Option<i64>,
     },
@@ -139,7 +137,7 @@ fn start(
     let mut records = Vec::new();
     let are_first =
         import.copies_acls && !image.import().is_some_and(|running| running.copies_acls);
-    if are_first && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+    if are_first {
         records.extend(copied_acls::begin(image, &import.cluster_id));
     }
     records.push(Record::Import(Some(Box::new(import.clone()))));

@@ -89,7 +89,7 @@ pub(crate) fn abandon(image: &Image, Abandon(named): &Abandon) -> Decision<()> {
             Some(moving) if !partition.lacks_replicas() => moving.target.len(),
             _ => partition.intended_replicas(),
         };
-        let lack = record_of_lack(image, topic.id(), index, replicas.len(), intended);
+        let lack = record_of_lack(topic.id(), index, replicas.len(), intended);
         let next = PartitionState {
             replicas: replicas.into_iter().collect(),
             isr: BrokerList::default(),

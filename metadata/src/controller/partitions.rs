@@ -16,7 +16,7 @@ use crate::controller::broker_epoch::check_epoch;
 use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};
-use crate::record::{METADATA_VERSION, PartitionChangeRecord, REWIND_LEVEL, Record};
+use crate::record::{PartitionChangeRecord, Record};
 use crate::redundancy::MIN_IN_SYNC;
 
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
@@ -119,20 +119,14 @@ pub(crate) fn may_lead_without(
 }
 
 /// Holds an automatic unclean election, unless [`elect_longest`] must first compare the logs.
-/// Below level 3, a node may run 0.4.0, which neither sends nor uses these reports.
 pub(crate) fn elect_unclean_now(
-    image: &Image,
     state: &PartitionState,
     rules: &ReplicaRules,
     may_lead: impl Fn(BrokerId) -> bool + Copy,
 ) -> Option<PartitionState> {
-    let must_compare = || {
-        state.unclean_rivals(may_lead).is_some()
-            && image.features().level(METADATA_VERSION) >= REWIND_LEVEL
-    };
     state
         .elect_unclean(may_lead)
-        .filter(|_| rules.allows_unclean_election && !must_compare())
+        .filter(|_| rules.allows_unclean_election && state.unclean_rivals(may_lead).is_none())
 }
 
 /// The end of a replica's log, as reported by its broker.

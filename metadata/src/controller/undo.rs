@@ -16,9 +16,8 @@ use crate::error::RequestError;
 use crate::image::retention::POLICY;
 use crate::image::{Image, RetentionHold, retention};
 use crate::record::{
-    ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, METADATA_VERSION,
-    PartitionRecord, REWIND_LEVEL, Record, RemoveTopicRecord, RestoredTopicRecord, TopicRecord,
-    UndoKey,
+    ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, PartitionRecord, Record,
+    RemoveTopicRecord, RestoredTopicRecord, TopicRecord, UndoKey,
 };
 use crate::redundancy::record_of_lack;
 
@@ -179,21 +178,19 @@ fn restore_topic(
             unclean_epoch: Some(leader_epoch),
             ..PartitionRecord::new(topic_id, index, replicas, isr)
         }));
-        records.extend(record_of_lack(image, topic_id, index, factor, intended));
+        records.extend(record_of_lack(topic_id, index, factor, intended));
     }
-    if image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
-        records.push(Record::RestoredTopic(Box::new(RestoredTopicRecord {
-            topic_id,
-            former_name: kept.name.clone(),
-            deleted_ms: kept.window.since_ms,
-            stamp: image.rewind_history().next_stamp(validator.now_ms()),
-            leader_epochs: kept
-                .leader_epochs
-                .iter()
-                .map(|epoch| epoch.saturating_add(1))
-                .collect(),
-        })));
-    }
+    records.push(Record::RestoredTopic(Box::new(RestoredTopicRecord {
+        topic_id,
+        former_name: kept.name.clone(),
+        deleted_ms: kept.window.since_ms,
+        stamp: image.rewind_history().next_stamp(validator.now_ms()),
+        leader_epochs: kept
+            .leader_epochs
+            .iter()
+            .map(|epoch| epoch.saturating_add(1))
+            .collect(),
+    })));
     // I-1: only a promotion opens a copy. Under another name, it has no topic at the source.
     if let Some(mut copy) = kept.import.clone().filter(|_| name == kept.name) {
         copy.is_cancelled |= !image.import().is_some_and(|import| {

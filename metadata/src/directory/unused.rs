@@ -4,7 +4,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use crate::directory::settings_marker::SETTINGS_MARKER;
+/// The name of the marker that holds the [`Reading`](crate::Reading). An unused directory may have it too.
+pub const SETTINGS_MARKER: &str = "kafka-settings";
 
 /// The size of a log file without frames.
 const HEADER_BYTES: u64 = 32;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_types::{BrokerId, Retention, VoterAddress};
+use strandline_types::{BrokerId, VoterAddress};
 
 use crate::controller::import::ChangeImport;
 use crate::controller::lost_brokers::Abandon;
@@ -12,26 +12,11 @@ use crate::controller::undo::Undo;
 use crate::error::RequestError;
 use crate::handle::Metadata;
 use crate::quorum::calls::fetch_status;
-use crate::record::{
-    BrokerDefaultsRecord, BrokerRetentionRecord, KeptOutcomeRecord, RewindRecord, TornRecord,
-};
+use crate::record::{BrokerDefaultsRecord, KeptOutcomeRecord, RewindRecord, TornRecord};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Metadata {
-    /// Registers the default retention in a broker's own settings (H-2).
-    pub async fn set_retention(
-        &self,
-        broker_id: BrokerId,
-        retention: Retention,
-    ) -> Result<(), RequestError> {
-        let request = BrokerRetentionRecord {
-            broker_id,
-            retention,
-        };
-        self.member.submit(request).await
-    }
-
     /// Registers the other defaults in a broker's own settings that remove data (H-12).
     pub async fn set_defaults(&self, request: BrokerDefaultsRecord) -> Result<(), RequestError> {
         self.member.submit(request).await
@@ -42,7 +27,7 @@ impl Metadata {
         self.member.submit(Rewind(rewinds)).await
     }
 
-    /// Stores lists of possibly torn transactions (H-10). Needs [`crate::TORN_LEVEL`].
+    /// Stores lists of possibly torn transactions (H-10).
     pub async fn list_torn(&self, lists: Vec<TornRecord>) -> Result<(), RequestError> {
         self.member.submit(ListTorn(lists)).await
     }

@@ -5,11 +5,7 @@ use strandline_types::{BrokerId, VoterAddress};
 use crate::controller::balancing::BalancerStep;
 use crate::error::RequestError;
 use crate::handle::Metadata;
-use crate::record::METADATA_VERSION;
 use crate::requests::{SetBalancing, SetDraining, UnregisterBroker};
-
-/// The level of [`METADATA_VERSION`] from which the controller knows the balancer's requests.
-const BALANCER_LEVEL: i16 = 1;
 
 impl Metadata {
     /// Returns the voters in this node's settings, with their ids.
@@ -19,30 +15,18 @@ impl Metadata {
 
     /// Starts or ends the drain of a broker. Fails if too few brokers would remain.
     pub async fn set_draining(&self, id: BrokerId, is_draining: bool) -> Result<(), RequestError> {
-        self.check_balancer_level()?;
         let request = SetDraining { id, is_draining };
         self.member.submit(request).await
     }
 
     /// Requests that the balancer run until the cluster is balanced, or withdraws the request.
     pub async fn set_balancing(&self, is_requested: bool) -> Result<(), RequestError> {
-        self.check_balancer_level()?;
         self.member.submit(SetBalancing { is_requested }).await
     }
 
     /// Starts the balancer's next moves. Returns `false` for each move that is outdated.
     pub async fn balancer_step(&self, step: BalancerStep) -> Result<Vec<bool>, RequestError> {
-        self.check_balancer_level()?;
         self.member.submit(step).await
-    }
-
-    /// Fails while the controller may be too old to decode the balancer's requests.
-    pub fn check_balancer_level(&self) -> Result<(), RequestError> {
-        let required = BALANCER_LEVEL;
-        match self.image().features().level(METADATA_VERSION) >= required {
-            true => Ok(()),
-            false => Err(RequestError::MetadataVersionTooLow { required }),
-        }
     }
 
     /// Removes a voter from the quorum. Fails if no voter has this `node.id` and raft id, or if it

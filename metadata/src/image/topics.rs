@@ -39,7 +39,7 @@ impl TopicImage {
         self.import.as_ref()
     }
 
-    /// Returns when its import ended with a promotion, if that was at level 3.
+    /// Returns when its import ended with a promotion. Old promotions have no time.
     pub fn promoted_ms(&self) -> Option<i64> {
         self.promoted_ms
     }

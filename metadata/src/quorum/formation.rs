@@ -162,6 +162,7 @@ mod tests {
             votes_alone: false,
             has_kafka_settings: None,
             enforces_acls: false,
+            highest_level: 0,
             voters: voters().iter().map(ToString::to_string).collect(),
             leader: None,
         }

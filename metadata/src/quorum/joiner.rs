@@ -209,23 +209,17 @@ impl Joiner<'_> {
         own: &Status,
         statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Option<String>, OpenError> {
-        let is_kafkas = self.options.directory.has_kafka_settings();
         let others = || statuses.iter().filter_map(|reply| reply.1.as_ref());
         let members = || others().filter(|status| status.has_quorum);
-        if members().count() > 0 && members().all(|member| member.contradicts(is_kafkas)) {
-            return Err(OpenError::OtherSettingsVersion);
+        let newest = members().max_by_key(|member| (member.generation, member.offset));
+        if let Some(reading) = newest.and_then(Status::reading) {
+            self.options.directory.adopt_reading(reading).await?;
         }
         let forms = matches!(step, Step::Form { .. });
         if let Some(gate) = &self.options.gate {
             // A refusal after the join could leave the quorum without its majority.
-            let newest = members().max_by_key(|member| (member.generation, member.offset));
             if gate.lacks_authorizer() && newest.is_some_and(|member| member.enforces_acls) {
                 return Err(OpenError::NoAuthorizer);
-            }
-            let empty = others().filter(|status| !status.has_quorum && status.last_entry.is_none());
-            let are_all_empty = empty.count() == statuses.len();
-            if are_all_empty && !gate.may_stay().await {
-                return Err(OpenError::OtherSettingsVersion);
             }
             let is_led = statuses
                 .iter()
@@ -245,13 +239,7 @@ impl Joiner<'_> {
                 }
             }
         }
-        let other = others().find(|status| forms && status.has_kafka_settings == Some(!is_kafkas));
-        Ok(other.map(|status| {
-            format!(
-                "node {} has settings that a new cluster refuses: see its log",
-                status.node_id
-            )
-        }))
+        Ok(None)
     }
 
     async fn set_cluster_id(&self, cluster_id: String) -> Result<(), OpenError> {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::directory::settings_marker::Reading;
 use crate::peers::CONTROL;
 use crate::requests::AnyRequest;
 
@@ -72,18 +73,24 @@ pub(crate) struct Status {
     /// Whether the voter's log lists no other voter. 0.4.0 does not say.
     #[serde(default)]
     pub(crate) votes_alone: bool,
-    /// Whether the voter has level 1 of `strandline.settings.version`. 0.3.3 does not say.
+    /// Whether the voter has the current reading of the settings. 0.3.3 does not say.
     #[serde(default)]
     pub(crate) has_kafka_settings: Option<bool>,
     /// Whether the cluster has ACLs, and all its brokers have an authorizer. 0.4.0 does not say.
     #[serde(default)]
     pub(crate) enforces_acls: bool,
+    /// The highest metadata level that the voter supports, or 0 if its highest is below 5.
+    #[serde(default)]
+    pub(crate) highest_level: i16,
 }
 
 impl Status {
-    /// Returns `true` if the voter is in a cluster that reads its settings in the other way.
-    pub(crate) fn contradicts(&self, has_kafka_settings: bool) -> bool {
-        self.has_quorum && self.has_kafka_settings.unwrap_or(false) != has_kafka_settings
+    /// Returns how the voter's cluster reads its settings, or `None` if the voter is in none.
+    pub(crate) fn reading(&self) -> Option<Reading> {
+        self.has_quorum.then_some(match self.has_kafka_settings {
+            Some(true) => Reading::Current,
+            Some(false) | None => Reading::Older,
+        })
     }
 }
 

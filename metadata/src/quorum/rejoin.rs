@@ -139,6 +139,7 @@ mod tests {
             votes_alone: false,
             has_kafka_settings: None,
             enforces_acls: false,
+            highest_level: 0,
             voters: Vec::new(),
             leader: None,
         };

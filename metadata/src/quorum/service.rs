@@ -12,12 +12,14 @@ use tokio::sync::watch;
 
 use crate::authorizer::Authorizer;
 use crate::directory::Directory;
+use crate::directory::settings_marker::Reading;
 use crate::error::RequestError;
 use crate::peers::{CONTROL, LINK_REPORT, LINKS, PULL, Peers, RAFT};
 use crate::quorum::Quorum;
 use crate::quorum::calls::fetch_status;
 use crate::quorum::messages::{Call, Joined, Status, decode_json, encode_response};
 use crate::raft::{Leadership, LostEntries, refuse};
+use crate::record::LATEST_METADATA_VERSION;
 use crate::requests::Answer;
 
 /// Timeout for checking whether a quorum member is still running.
@@ -93,10 +95,11 @@ impl ControllerService {
             now_ms: Some(self.0.peers.clock.now_ms()),
             is_stalled: quorum.as_ref().is_some_and(|q| q.node.stall.is_stalled()),
             votes_alone: quorum.as_ref().is_some_and(|q| q.node.votes_alone()),
-            has_kafka_settings: Some(self.0.directory.has_kafka_settings()),
+            has_kafka_settings: Some(self.0.directory.reading() == Reading::Current),
             enforces_acls: quorum
                 .as_ref()
                 .is_some_and(|q| Authorizer::is_on_all_brokers(&q.node.image())),
+            highest_level: LATEST_METADATA_VERSION,
             has_quorum: quorum.is_some_and(|q| !q.node.voters().is_empty()),
             voters: self.0.voters.iter().map(ToString::to_string).collect(),
             leader,

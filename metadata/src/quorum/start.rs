@@ -9,8 +9,10 @@ use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{NodeIdentity, PeerOptions, PeerServer};
 use strandline_types::{BrokerId, VoterAddress};
 
+use crate::directory::settings_marker::Reading;
 use crate::directory::{Directory, new_id};
 use crate::error::OpenError;
+use crate::floor;
 use crate::member::Member;
 use crate::observer::Observer;
 use crate::options::ClusterOptions;
@@ -21,7 +23,7 @@ use crate::quorum::calls::fetch_status;
 use crate::quorum::joiner::Joiner;
 use crate::quorum::options::StartOptions;
 use crate::quorum::service::ControllerService;
-use crate::quorum::{stalled, voter_ids};
+use crate::quorum::{candidacy, stalled, voter_ids};
 
 /// Maximum size of a message between nodes: the largest log entry plus room for framing.
 const MAX_MESSAGE_BYTES: usize = 80 * 1024 * 1024;
@@ -101,9 +103,9 @@ pub(crate) async fn open_cluster(
     }
 }
 
-/// Asks each other voter once, and returns `true` if one is in a cluster with level 0 of
-/// `strandline.settings.version`. Uses no directory.
-pub async fn has_legacy_quorum(node_id: BrokerId, cluster: &ClusterOptions, clock: &Clock) -> bool {
+/// Asks each other voter once, and returns `true` if one is in a cluster with the older reading
+/// of the settings. Uses no directory.
+pub async fn has_older_quorum(node_id: BrokerId, cluster: &ClusterOptions, clock: &Clock) -> bool {
     let identity = NodeIdentity {
         node_id: node_id.0,
         directory_id: new_id(),
@@ -125,7 +127,7 @@ pub async fn has_legacy_quorum(node_id: BrokerId, cluster: &ClusterOptions, cloc
     statuses
         .iter()
         .flatten()
-        .any(|status| status.contradicts(true))
+        .any(|status| status.reading() == Some(Reading::Older))
 }
 
 async fn open_voter(
@@ -161,7 +163,10 @@ async fn open_voter(
     };
     let (quorum, generation) = joiner.enter().await?;
     options.accept_copy().await?;
-    quorum.node.enable_timers();
+    quorum.node.enable_heartbeats();
+    quorum
+        .node
+        .set_may_stand(!floor::is_below(&quorum.node.image()));
     joiner.service.enable_raft();
     let raft_id = options.directory.raft_id().id;
     spawn_background_tasks(&quorum, generation, &joiner, &tasks, &shutdown);
@@ -210,6 +215,11 @@ fn spawn_background_tasks(
     tasks: &Tasks,
     shutdown: &Shutdown,
 ) {
+    let voter = Arc::clone(quorum);
+    let raft_id = joiner.options.directory.raft_id().id;
+    tasks.spawn_until("follow the voters' releases", shutdown, async move {
+        candidacy::follow_releases(&voter, raft_id).await;
+    });
     let voter = Arc::clone(quorum);
     let until = shutdown.clone();
     tasks.spawn("watch the controller", async move {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use strandline_env::{Clock, Shutdown, Task};
 use tokio::sync::{Mutex, watch};
 
+use crate::floor;
 use crate::image::Image;
 use crate::raft::former_credentials::{Erased, FormerCredentials, files_in};
 use crate::raft::log_store::LogStore;
@@ -83,6 +84,11 @@ struct Passes {
 
 impl Passes {
     async fn run(mut self, shutdown: Shutdown) {
+        // U-4: a waiting node converts nothing.
+        let reached = wait_for(&mut self.images, floor::is_reached);
+        if shutdown.run_until(reached).await.is_none() {
+            return;
+        }
         loop {
             let image = Arc::clone(&self.images.borrow());
             let former = FormerCredentials::of(&image);

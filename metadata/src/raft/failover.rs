@@ -65,7 +65,8 @@ impl RaftNode {
             if metrics.current_leader.is_some() {
                 return;
             }
-            if is_voter(&metrics) && self.raft.trigger().elect(true).await.is_err() {
+            let may_stand = is_voter(&metrics) && self.may_stand();
+            if may_stand && self.raft.trigger().elect(true).await.is_err() {
                 return;
             }
             let turn = ELECTION_STAGGER * (1 + self.rank(&metrics));
@@ -104,7 +105,7 @@ impl RaftNode {
             reachability = ended => reachability,
             () = self.leader_changed(known) => return,
         };
-        if reachability == Reachability::Refused {
+        if reachability == Reachability::Refused && self.may_stand() {
             tracing::warn!(
                 leader = known.current_leader,
                 node = leader.peer().map(|peer| peer.node_id),

@@ -147,11 +147,20 @@ impl RaftNode {
         })
     }
 
-    /// Enables the heartbeat and election timers. A standalone voter leaves them off, so it uses no
-    /// CPU while idle.
-    pub(crate) fn enable_timers(&self) {
+    /// Enables the heartbeat timer. A standalone voter leaves it off, so it uses no CPU while idle.
+    pub(crate) fn enable_heartbeats(&self) {
         self.raft.runtime_config().tick(true);
-        self.raft.runtime_config().elect(true);
+    }
+
+    /// Allows or forbids this voter to stand for election. It votes in either case.
+    pub(crate) fn set_may_stand(&self, may_stand: bool) {
+        if may_stand != self.may_stand() {
+            self.raft.runtime_config().elect(may_stand);
+        }
+    }
+
+    pub(crate) fn may_stand(&self) -> bool {
+        self.raft.runtime_config().is_elect_enabled()
     }
 
     /// Returns the index of the last entry in the log.
@@ -425,8 +434,8 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
         election_timeout_max: 1000,
         install_snapshot_timeout: 10_000,
         enable_pre_vote: Some(true),
-        // `RaftNode::enable_timers` enables heartbeats and elections. Until then the node must not
-        // start an election, because its log may be an outdated copy.
+        // The start enables heartbeats and elections later. Until then the node must not start an
+        // election, because its log may be an outdated copy.
         enable_tick: false,
         enable_elect: false,
         // Otherwise a restarted leader would start an election despite `enable_elect`.

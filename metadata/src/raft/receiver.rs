@@ -117,6 +117,12 @@ impl Receiver {
                 let request = candidacy.into_request(ours);
                 RaftReply::Voted(self.raft.pre_vote(request).await.map_err(fatal)?)
             }
+            RaftRequest::TransferLeader(request)
+                if *request.to_node_id() == self.id
+                    && !self.raft.runtime_config().is_elect_enabled() =>
+            {
+                RaftReply::Refused("this voter does not stand for election".to_owned())
+            }
             RaftRequest::TransferLeader(request) => {
                 RaftReply::Transferred(self.raft.handle_transfer_leader(request).await?)
             }

@@ -11,7 +11,7 @@ use arc_swap::ArcSwap;
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use strandline_env::Clock;
+use strandline_env::{Backoff, BackoffOptions, Clock};
 use tokio::sync::watch;
 
 use crate::delta::Delta;
@@ -236,23 +236,23 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     /// Retries until the snapshot is written. Returning an error would make openraft stop the node,
     /// although the node can keep running without a new snapshot.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let mut wait = FIRST_SNAPSHOT_WAIT;
+        let mut backoff = Backoff::new(SNAPSHOT_BACKOFF);
         loop {
             match self.try_build().await {
                 Ok(snapshot) => return Ok(snapshot),
                 Err(error) => {
+                    let wait = backoff.next_delay();
                     tracing::error!(%error, ?wait, "the metadata snapshot could not be written, will try again");
+                    self.clock.sleep(wait).await;
                 }
             }
-            self.clock.sleep(wait).await;
-            wait = (wait * 2).min(LONGEST_SNAPSHOT_WAIT);
         }
     }
 }
 
-/// The initial backoff after a failed snapshot. It doubles after each failure.
-const FIRST_SNAPSHOT_WAIT: Duration = Duration::from_secs(1);
-const LONGEST_SNAPSHOT_WAIT: Duration = Duration::from_secs(60);
+/// The pauses after failed snapshots.
+const SNAPSHOT_BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_secs(1), Duration::from_secs(60));
 
 impl SnapshotBuilder {
     async fn try_build(&self) -> io::Result<Snapshot> {

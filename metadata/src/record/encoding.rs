@@ -35,8 +35,8 @@ use crate::record::{
     SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 
-/// Returns the oldest version that can represent the record, so that older nodes can read it where
-/// possible.
+/// Returns the oldest version that can represent the record. A node below the floor stores an older
+/// release's records again, and that release must still read them (U-4).
 fn version_of(record: &Record) -> u64 {
     match record {
         Record::Partition(record) => partition::version(record),

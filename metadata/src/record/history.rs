@@ -52,13 +52,13 @@ pub struct KeptTopicRecord {
     /// The last leader epoch of each partition.
     pub leader_epochs: Vec<LeaderEpoch>,
     /// For each partition, the brokers that had all committed records. They keep their logs until a
-    /// cut has the records. Empty for a copy, and below `REWIND_LEVEL`.
+    /// cut has the records. Empty for a copy, and in version 0 of the record.
     pub holders: Vec<Vec<BrokerId>>,
     /// The principal that has deleted the topic, or an empty string.
     pub deleted_by: String,
-    /// The state of its import, if it was not promoted. `None` below `REWIND_LEVEL`.
+    /// The state of its import, if it was not promoted.
     pub import: Option<Box<TopicImport>>,
-    /// Whether an ACL applied to the topic when the window began. `false` below `REWIND_LEVEL`.
+    /// Whether an ACL applied to the topic when the window began. `false` before version 3 of the record.
     pub had_acls: bool,
 }
 

@@ -87,8 +87,8 @@ pub struct TopicImport {
     pub stops: BTreeMap<i32, String>,
     /// Whether copying was cancelled.
     pub is_cancelled: bool,
-    /// Whether the copy began at level 3. Each of its gaps then has evidence, and it keeps the
-    /// producers of earlier imports apart (I-2).
+    /// Whether each of its gaps has evidence, and it keeps the producers of earlier imports apart (I-2).
+    /// Only the copies that an old release has begun lack this.
     #[serde(default)]
     pub is_exact: bool,
     /// How many offsets of each partition the source has deleted before they were copied.

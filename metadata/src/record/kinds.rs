@@ -1,36 +1,27 @@
-//! The id, the newest version and the feature level of each record type.
+//! The id and the newest version of each record type.
 
-use crate::record::{
-    HEARTBEAT_LEVEL, HISTORY_LEVEL, INTENT_LEVEL, REWIND_LEVEL, Record, TORN_LEVEL,
-};
+use crate::record::Record;
 
 /// The id, newest version and name of a record type.
 #[derive(PartialEq, Eq)]
 pub(super) struct Kind {
     pub(super) id: u64,
     pub(super) newest: u64,
-    /// The lowest level of `strandline.metadata.version` at which the record may be written.
-    pub(super) level: i16,
     pub(super) name: &'static str,
 }
 
 impl Kind {
-    /// Creates a type that has only version 0, and that every cluster may write.
+    /// Creates a type that has only version 0.
     const fn new(id: u64, name: &'static str) -> Self {
         Self {
             id,
             newest: 0,
-            level: 0,
             name,
         }
     }
 
     const fn newest(self, newest: u64) -> Self {
         Self { newest, ..self }
-    }
-
-    const fn level(self, level: i16) -> Self {
-        Self { level, ..self }
     }
 }
 
@@ -41,48 +32,36 @@ pub(super) const PARTITION: Kind = Kind::new(3, "PartitionRecord").newest(3);
 pub(super) const CONFIG: Kind = Kind::new(4, "ConfigRecord");
 pub(super) const PARTITION_CHANGE: Kind = Kind::new(5, "PartitionChangeRecord").newest(3);
 pub(super) const REMOVE_TOPIC: Kind = Kind::new(9, "RemoveTopicRecord");
-pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind::new(11, "UserScramCredentialRecord")
-    .newest(1)
-    .level(1);
+pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind::new(11, "UserScramCredentialRecord").newest(1);
 pub(super) const FEATURE_LEVEL: Kind = Kind::new(12, "FeatureLevelRecord");
-pub(super) const CLIENT_QUOTA: Kind = Kind::new(14, "ClientQuotaRecord").level(1);
+pub(super) const CLIENT_QUOTA: Kind = Kind::new(14, "ClientQuotaRecord");
 pub(super) const PRODUCER_IDS: Kind = Kind::new(15, "ProducerIdsRecord");
 pub(super) const BROKER_CHANGE: Kind = Kind::new(17, "BrokerRegistrationChangeRecord");
-pub(super) const ACL: Kind = Kind::new(18, "AccessControlEntryRecord").level(1);
-pub(super) const REMOVE_ACL: Kind = Kind::new(19, "RemoveAccessControlEntryRecord").level(1);
+pub(super) const ACL: Kind = Kind::new(18, "AccessControlEntryRecord");
+pub(super) const REMOVE_ACL: Kind = Kind::new(19, "RemoveAccessControlEntryRecord");
 pub(super) const BROKER_LEADERSHIPS: Kind = Kind::new(1000, "BrokerLeadershipsRecord");
 pub(super) const GENERATION: Kind = Kind::new(1001, "GenerationRecord");
 pub(super) const BUCKET: Kind = Kind::new(1002, "BucketRecord");
-pub(super) const BROKER_DRAIN: Kind = Kind::new(1003, "BrokerDrainRecord").level(1);
-pub(super) const BALANCE: Kind = Kind::new(1004, "BalanceRecord").level(1);
-pub(super) const BROKER_RETENTION: Kind =
-    Kind::new(1005, "BrokerRetentionRecord").level(HISTORY_LEVEL);
-pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord")
-    .newest(3)
-    .level(HISTORY_LEVEL);
-pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord")
-    .newest(1)
-    .level(HISTORY_LEVEL);
-pub(super) const HIDE_RECORDS: Kind = Kind::new(1008, "HideRecordsRecord").level(HISTORY_LEVEL);
-pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord").level(HISTORY_LEVEL);
-pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord").level(HISTORY_LEVEL);
-pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord").level(HISTORY_LEVEL);
-pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord")
-    .newest(2)
-    .level(HISTORY_LEVEL);
-pub(super) const BROKER_DEFAULTS: Kind =
-    Kind::new(1013, "BrokerDefaultsRecord").level(REWIND_LEVEL);
-pub(super) const REWIND: Kind = Kind::new(1014, "RewindRecord").level(REWIND_LEVEL);
-pub(super) const KEPT_OUTCOME: Kind = Kind::new(1015, "KeptOutcomeRecord").level(REWIND_LEVEL);
-pub(super) const RESTORED_TOPIC: Kind = Kind::new(1016, "RestoredTopicRecord").level(REWIND_LEVEL);
-pub(super) const ABANDON_REPLICAS: Kind =
-    Kind::new(1017, "AbandonReplicasRecord").level(REWIND_LEVEL);
-pub(super) const TOPIC_PROMOTED: Kind = Kind::new(1018, "TopicPromotedRecord").level(REWIND_LEVEL);
-pub(super) const COPIED_ACLS: Kind = Kind::new(1019, "CopiedAclsRecord").level(REWIND_LEVEL);
-pub(super) const EXPORT: Kind = Kind::new(1020, "ExportRecord").level(HEARTBEAT_LEVEL);
-pub(super) const INTENDED_REPLICAS: Kind =
-    Kind::new(1021, "IntendedReplicasRecord").level(INTENT_LEVEL);
-pub(super) const TORN: Kind = Kind::new(1022, "TornRecord").level(TORN_LEVEL);
+pub(super) const BROKER_DRAIN: Kind = Kind::new(1003, "BrokerDrainRecord");
+pub(super) const BALANCE: Kind = Kind::new(1004, "BalanceRecord");
+pub(super) const BROKER_RETENTION: Kind = Kind::new(1005, "BrokerRetentionRecord");
+pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord").newest(3);
+pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord").newest(1);
+pub(super) const HIDE_RECORDS: Kind = Kind::new(1008, "HideRecordsRecord");
+pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord");
+pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord");
+pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord");
+pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord").newest(2);
+pub(super) const BROKER_DEFAULTS: Kind = Kind::new(1013, "BrokerDefaultsRecord");
+pub(super) const REWIND: Kind = Kind::new(1014, "RewindRecord");
+pub(super) const KEPT_OUTCOME: Kind = Kind::new(1015, "KeptOutcomeRecord");
+pub(super) const RESTORED_TOPIC: Kind = Kind::new(1016, "RestoredTopicRecord");
+pub(super) const ABANDON_REPLICAS: Kind = Kind::new(1017, "AbandonReplicasRecord");
+pub(super) const TOPIC_PROMOTED: Kind = Kind::new(1018, "TopicPromotedRecord");
+pub(super) const COPIED_ACLS: Kind = Kind::new(1019, "CopiedAclsRecord");
+pub(super) const EXPORT: Kind = Kind::new(1020, "ExportRecord");
+pub(super) const INTENDED_REPLICAS: Kind = Kind::new(1021, "IntendedReplicasRecord");
+pub(super) const TORN: Kind = Kind::new(1022, "TornRecord");
 
 pub(super) const KINDS: [Kind; 37] = [
     REGISTER_BROKER,

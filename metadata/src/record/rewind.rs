@@ -67,9 +67,6 @@ impl RewindReport {
     }
 }
 
-/// The level of the metadata's version from which it lists possibly torn transactions.
-pub const TORN_LEVEL: i16 = 4;
-
 /// Lists the commits in a partition that their coordinators have lost. Replaces its earlier list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TornRecord {

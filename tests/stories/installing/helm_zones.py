@@ -6,7 +6,7 @@ from typing import Any
 
 from broker import ROOT
 from checks import Suite, equal, wait_until
-from releases import LEVEL_2_RELEASE, commit_of
+from releases import commit_of
 
 from .chart import CHART, LEAST
 from .control_plane import CORE, ControlPlane
@@ -77,7 +77,7 @@ def check(suite: Suite, api: ControlPlane) -> None:
             release.install()
             equal(sorted(release.zones(3)), list(zones), "zones")
     with suite.check("a cluster of release 0.4.0 keeps its rule, also with its values and after a new installation"):
-        run("git", "-C", ROOT, "archive", "--output", api.dir / "old.tar", commit_of(LEVEL_2_RELEASE), "deploy/helm")
+        run("git", "-C", ROOT, "archive", "--output", api.dir / "old.tar", commit_of("0.4.0"), "deploy/helm")
         run("tar", "-xf", api.dir / "old.tar", "-C", api.dir)
         release = Placement(api, "old", "abc")
         release.install(chart=api.dir / "deploy/helm/strandline")

@@ -10,7 +10,7 @@ import urllib.request
 from pathlib import Path
 
 import boto3
-from broker import ROOT, TOOLS, die_with_parent, end_quietly, inherited
+from broker import NO_AWS_IDENTITY, ROOT, TOOLS, die_with_parent, end_quietly, inherited
 from checks import Failed, equal, require, wait_until
 from cluster import EXPECTED_IN_A_CLUSTER
 from hosts import Hosts
@@ -53,7 +53,7 @@ class Container(Strandline):
     def __init__(self, site, host, arguments, env, mounts, names):
         super().__init__()
         self.site, self.host, self.arguments, self.name = site, host, arguments, self.dir.name
-        self.options = [*(f"--env={key}={value}" for key, value in env.items()), *(f"--volume={each}" for each in mounts),
+        self.options = [*(f"--env={key}={value}" for key, value in (NO_AWS_IDENTITY | env).items()), *(f"--volume={each}" for each in mounts),
                         *(f"--add-host={name}:{site.hosts.address(number)}" for name, number in names.items())]
 
     def command(self):

@@ -4,7 +4,6 @@
 //! it is an orphan. **Retries**: an upload that cannot read a listed part writes the state afresh.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -32,8 +31,6 @@ pub struct ProducerStore {
     chain: Arc<PartitionChain>,
     fetcher: Arc<Fetcher>,
     transfers: Arc<Transfers>,
-    /// Whether all brokers can read a state of the producers that has parts.
-    may_write_parts: Arc<AtomicBool>,
     /// What the producer objects of the last upload hold.
     stored: Mutex<StoredProducers>,
     /// The parts that [`ProducerStore::check_new`] has read.
@@ -45,13 +42,11 @@ impl ProducerStore {
         chain: Arc<PartitionChain>,
         fetcher: Arc<Fetcher>,
         transfers: Arc<Transfers>,
-        may_write_parts: Arc<AtomicBool>,
     ) -> Self {
         Self {
             chain,
             fetcher,
             transfers,
-            may_write_parts,
             stored: Mutex::default(),
             checked: Mutex::default(),
         }
@@ -226,12 +221,6 @@ impl ProducerStore {
         sources: &[Arc<dyn SegmentSource>],
         written: &mut Vec<String>,
     ) -> Result<Vec<Prepared>, TieringError> {
-        if !self.may_write_parts.load(Ordering::Acquire) {
-            return Ok(sources
-                .iter()
-                .map(|source| (Arc::clone(source), Vec::new()))
-                .collect());
-        }
         let mut stored = self.load().await?;
         let mut prepared = Vec::new();
         for source in sources {

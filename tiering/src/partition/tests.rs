@@ -96,7 +96,6 @@ async fn uploader_commits_the_object_of_a_failed_commit_without_a_second_copy() 
         chain.clone(),
         shared.fetcher.clone(),
         shared.transfers.clone(),
-        Arc::default(),
     );
     let uploader = Uploader::new(
         chain.clone(),

@@ -1,7 +1,7 @@
 //! Encodes and decodes the state of a partition's table as a sequence of variable-length integers.
 
 use bytes::Bytes;
-use strandline_records::{put_varlong, read_varlong};
+use strandline_records::{put_varlong, take_varlong};
 
 use super::{RetiredFile, TableFile, TableState};
 use crate::wire::DecodeError;
@@ -27,22 +27,22 @@ impl TableState {
         out.into()
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut r = VarintReader(bytes);
-        let format: i64 = r.next()?;
+    pub(crate) fn decode(mut bytes: &[u8]) -> Result<Self, DecodeError> {
+        let rest = &mut bytes;
+        let format: i64 = number(rest)?;
         if format != FORMAT {
             let text = format!("format {format} of the table's state is unknown");
             return Err(DecodeError::Invalid(text));
         }
         Ok(Self {
-            version: r.next()?,
-            history_end: r.next()?,
-            is_publishing: r.next::<u8>()? != 0,
-            done: r.list(|r| Ok(r.next()?..r.next()?))?,
-            files: r.list(VarintReader::file)?,
-            retired: r.list(|r| {
-                let file = r.file()?;
-                let version = r.next()?;
+            version: number(rest)?,
+            history_end: number(rest)?,
+            is_publishing: number::<u8>(rest)? != 0,
+            done: list(rest, |rest| Ok(number(rest)?..number(rest)?))?,
+            files: list(rest, file)?,
+            retired: list(rest, |rest| {
+                let file = file(rest)?;
+                let version = number(rest)?;
                 Ok(RetiredFile { file, version })
             })?,
         })
@@ -71,47 +71,42 @@ fn fields(file: &TableFile) -> [i64; 14] {
     ]
 }
 
-struct VarintReader<'a>(&'a [u8]);
+fn number<T: TryFrom<i64>>(rest: &mut &[u8]) -> Result<T, DecodeError> {
+    let number = take_varlong(rest).map_err(|_| DecodeError::Short("the table"))?;
+    T::try_from(number)
+        .map_err(|_| DecodeError::Invalid(format!("{number} is out of range in the table")))
+}
 
-impl VarintReader<'_> {
-    fn next<T: TryFrom<i64>>(&mut self) -> Result<T, DecodeError> {
-        let (number, used) = read_varlong(self.0).map_err(|_| DecodeError::Short("the table"))?;
-        self.0 = self.0.get(used..).unwrap_or_default();
-        T::try_from(number)
-            .map_err(|_| DecodeError::Invalid(format!("{number} is out of range in the table")))
-    }
+fn list<T>(
+    rest: &mut &[u8],
+    item: impl Fn(&mut &[u8]) -> Result<T, DecodeError>,
+) -> Result<Vec<T>, DecodeError> {
+    (0..number::<u32>(rest)?).map(|_| item(rest)).collect()
+}
 
-    fn list<T>(
-        &mut self,
-        item: impl Fn(&mut Self) -> Result<T, DecodeError>,
-    ) -> Result<Vec<T>, DecodeError> {
-        (0..self.next::<u32>()?).map(|_| item(self)).collect()
-    }
-
-    fn file(&mut self) -> Result<TableFile, DecodeError> {
-        let mut file = TableFile {
-            id: self.next::<i64>()?.cast_unsigned(),
-            leader_epoch: self.next()?,
-            version: self.next()?,
-            day: self.next()?,
-            first_offset: self.next()?,
-            last_offset: self.next()?,
-            min_timestamp: self.next()?,
-            max_timestamp: self.next()?,
-            rows: self.next()?,
-            bytes: self.next()?,
-            crc: self.next()?,
-            converted_ms: self.next()?,
-            merges: self.next()?,
-            ..TableFile::default()
-        };
-        let flags: u8 = self.next()?;
-        file.is_small = flags & 1 != 0;
-        file.is_reopened = flags & 2 != 0;
-        file.is_lost = flags & 4 != 0;
-        file.stays_staged = flags & 8 != 0;
-        Ok(file)
-    }
+fn file(rest: &mut &[u8]) -> Result<TableFile, DecodeError> {
+    let mut file = TableFile {
+        id: number::<i64>(rest)?.cast_unsigned(),
+        leader_epoch: number(rest)?,
+        version: number(rest)?,
+        day: number(rest)?,
+        first_offset: number(rest)?,
+        last_offset: number(rest)?,
+        min_timestamp: number(rest)?,
+        max_timestamp: number(rest)?,
+        rows: number(rest)?,
+        bytes: number(rest)?,
+        crc: number(rest)?,
+        converted_ms: number(rest)?,
+        merges: number(rest)?,
+        ..TableFile::default()
+    };
+    let flags: u8 = number(rest)?;
+    file.is_small = flags & 1 != 0;
+    file.is_reopened = flags & 2 != 0;
+    file.is_lost = flags & 4 != 0;
+    file.stays_staged = flags & 8 != 0;
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -24,9 +24,7 @@ struct World {
 }
 
 async fn open(bucket: &Arc<Bucket>, epoch: i32) -> Leader {
-    let tier = tier(small(bucket));
-    tier.allow_producer_objects(true);
-    lead(&tier, id(0), epoch).await
+    lead(&tier(small(bucket)), id(0), epoch).await
 }
 
 impl World {
@@ -202,15 +200,6 @@ async fn a_stored_sample_has_all_its_producers() {
     copy(&sample, folder.path());
     world.log.next = 30;
     assert_eq!(world.parts().await.len(), 1);
-    world.assert_state().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn below_the_feature_level_each_segment_has_all_producers() {
-    let mut world = World::new(10_000).await;
-    world.upload().await;
-    world.leader = lead(&tier(small(&world.bucket)), id(0), 1).await;
-    assert!(world.upload().await > 460_000);
     world.assert_state().await;
 }
 

@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use strandline_hosting::history::late_topics;
 use strandline_hosting::{is_exported, topic_config};
-use strandline_metadata::{
-    Image, METADATA_VERSION, REWIND_LEVEL, RequestError, Undo, UndoKey, redundancy,
+use strandline_metadata::{Image, RequestError, Undo, UndoKey, redundancy};
+use strandline_node::call::commands::{
+    self, BALANCER_TIMEOUT_MS, FragileTopics, LostBrokers, RestoreConsent,
 };
-use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
-use strandline_node::call::commands::{self, FragileTopics, LostBrokers, RestoreConsent};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{Cause, Rewinds, Rewound, Torn, Undoable, Waiting};
 use strandline_node::import_messages::Command;
@@ -162,8 +161,7 @@ pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {
             })
         });
     Rewinds {
-        last_stamp: (image.features().level(METADATA_VERSION) >= REWIND_LEVEL)
-            .then(|| image.rewind_history().last_stamp()),
+        last_stamp: image.rewind_history().last_stamp(),
         partitions: partitions.collect(),
         torn: list_torn(context, &image, after),
     }
@@ -322,16 +320,7 @@ fn check_replacement(
             "replacing '{name}' would delete records for good, because its settings keep them out of the bucket: restore under another name, or add --accept-loss"
         )));
     }
-    require_level(image, "--replace")
-}
-
-fn require_level(image: &Image, what: &str) -> Result<(), Refusal> {
-    match image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
-        true => Ok(()),
-        false => Err(Refusal::Invalid(format!(
-            "{what} needs {METADATA_VERSION}={REWIND_LEVEL}: raise the feature level"
-        ))),
-    }
+    Ok(())
 }
 
 pub(super) async fn abandon(
@@ -352,7 +341,6 @@ pub(super) async fn abandon(
     }
     let awaiting_lost_brokers = waiting::awaiting_lost_brokers(broker, &gone.brokers).await;
     if !gone.is_dry_run && !awaiting_lost_brokers.is_empty() {
-        require_level(&image, "moving partitions off brokers that are gone")?;
         let principal = context.client.principal.to_string();
         tracing::warn!(principal, gone = ?gone.brokers, partitions = awaiting_lost_brokers.len(), "partitions give up their replicas on brokers that are gone");
         broker

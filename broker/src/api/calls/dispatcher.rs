@@ -3,17 +3,19 @@
 //! **Cancellation**: a change may be committed after its client has disconnected. Its audit line then
 //! has an unknown result.
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use strandline_metadata::UndoKey;
-use strandline_node::call::adapter::{Fields, Incoming, write_reply};
-use strandline_node::call::{Call, Refusal, unavailable};
+use strandline_node::call::form::Incoming;
+use strandline_node::call::{Call, Payload, Refusal, unavailable};
 use strandline_security::Topics;
 use strandline_types::{AclOperation, Resource, ResourceType};
 use strandline_wire::ErrorCode;
 
 use crate::api::calls::commands::{find, require, require_about};
 use crate::api::context::RequestContext;
+use crate::api::read_only;
 use crate::api::security::access::DENIED;
 use crate::api::security::audit;
 use crate::cluster::peers::Sender;
@@ -21,7 +23,9 @@ use crate::cluster::peers::Sender;
 /// A call with its row of the table.
 pub(super) trait Operation: Call + Send + Sync + 'static {
     /// Returns the name in the audit log and in the metric. It must never change.
-    fn name(&self) -> &'static str;
+    fn name(&self) -> &'static str {
+        Self::NAME
+    }
 
     fn permission(&self) -> Permission<'_>;
 
@@ -63,7 +67,23 @@ pub(super) enum Permission<'a> {
     Registered,
 }
 
-pub(super) type Serving<'a> = BoxFuture<'a, Result<Fields, Refusal>>;
+impl Permission<'_> {
+    /// A replay broker refuses changes, and questions about a history that only its source has.
+    fn is_served_by_replay_broker(self) -> bool {
+        match self {
+            Self::Broker | Self::Registered | Self::AnyClient => true,
+            Self::Gate(operation) => {
+                matches!(
+                    operation,
+                    AclOperation::Describe | AclOperation::ClusterAction
+                )
+            }
+            Self::On(..) | Self::OnEntry(..) | Self::Filtered => false,
+        }
+    }
+}
+
+pub(super) type Serving<'a> = BoxFuture<'a, Result<Bytes, Refusal>>;
 
 pub(super) fn serve<'a, C: Operation>(
     context: &'a mut RequestContext,
@@ -72,6 +92,9 @@ pub(super) fn serve<'a, C: Operation>(
 ) -> Serving<'a> {
     context.call = Some(call.name());
     Box::pin(async move {
+        if context.broker.replay().is_some() && !call.permission().is_served_by_replay_broker() {
+            return Err(read_only::refuse_call(context));
+        }
         let mut record = Record::begin(context, call.change());
         let result = match record.admit(call.permission(), incoming).await {
             Ok(sender) => {
@@ -87,7 +110,7 @@ pub(super) fn serve<'a, C: Operation>(
             Ok(_) => ErrorCode::None,
             Err(refusal) => refusal.code(),
         };
-        result.map(|reply| write_reply::<C::Form>(&reply))
+        result.map(|reply| Payload::encode(&reply))
     })
 }
 
@@ -142,6 +165,10 @@ impl<'a> Record<'a> {
     ) -> Result<Option<Sender>, Refusal> {
         let context = self.context;
         match permission {
+            // Delegated requests could otherwise nest.
+            Permission::Broker | Permission::Registered if context.shared.is_delegated => {
+                return Err(unavailable("this request cannot be delegated"));
+            }
             Permission::Broker | Permission::Registered => {
                 if matches!(permission, Permission::Broker) {
                     self.gate(AclOperation::ClusterAction)

@@ -1,4 +1,4 @@
-//! The name, the permission and the handler of every call. A call without a row is not served.
+//! The permission and the handler of every call. A call without a row is not served.
 //! `docs/reference/calls.md` lists the rows.
 #![allow(
     unused_variables,
@@ -8,8 +8,8 @@
 use serde_json::{Value, json};
 use strandline_hosting::health;
 use strandline_metadata::LinkTest;
-use strandline_node::call::adapter::Incoming;
-use strandline_node::call::{Call, Refusal, commands as cli};
+use strandline_node::call::form::Incoming;
+use strandline_node::call::{Call, Payload, Refusal, commands as cli};
 use strandline_node::import_messages::Report;
 use strandline_security::Topics;
 use strandline_types::AclOperation::{Alter, ClusterAction, Delete, Describe, Read};
@@ -46,13 +46,13 @@ const CLUSTER: Resource<'_> = Resource::CLUSTER;
 /// Implements [`Operation`] for each row. A broker can also send the calls with `as Local` to itself.
 macro_rules! table {
     (|$call:ident, $context:ident, $broker:ident, $sender:ident, $topics:ident| $(
-        $type:ty $(as $local:ident)?: $name:expr, $permission:expr, $handler:expr $(, audit $change:expr)? $(, rejects ($rejected:pat))?;
+        $type:ty $(as $local:ident)?: $permission:expr, $handler:expr $(, audit $change:expr)? $(, rejects ($rejected:pat))? $(, named $name:expr)?;
     )*) => {
         $(impl Operation for $type {
-            fn name(&self) -> &'static str {
+            $(fn name(&self) -> &'static str {
                 let $call = self;
                 $name
-            }
+            })?
             fn permission(&self) -> Permission<'_> {
                 let $call = self;
                 $permission
@@ -78,10 +78,13 @@ macro_rules! table {
         })?)*
 
         pub(super) fn dispatch<'a>(context: &'a mut RequestContext, incoming: &'a Incoming) -> Serving<'a> {
-            $(if incoming.is::<<$type as Call>::Form>() && let Some(call) = <$type>::read(&incoming.fields) {
-                return dispatcher::serve(context, incoming, call);
-            })*
-            dispatcher::refuse(context)
+            match &*incoming.name {
+                $(<$type as Call>::NAME => match <$type as Payload>::decode(incoming.content.clone()) {
+                    Some(call) => dispatcher::serve(context, incoming, call),
+                    None => dispatcher::refuse(context),
+                },)*
+                _ => dispatcher::refuse(context),
+            }
         }
     };
 }
@@ -89,94 +92,94 @@ macro_rules! table {
 table! {
     |call, context, broker, sender, topics|
 
-    ShareRequests: "share_state", Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
-    AppendLetters as Local: "dead_letters", Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
-    AskHealth: "health", Broker, Ok(health::answer(&broker.host(), call.0).await);
-    TestLogin: "test_login", AnyClient, Ok(context.denied_principal());
-    ListBrokenLinks: "broken_links", Registered, Ok(broker.links().own_broken_links().await);
-    AskAddress: "caller_address", Broker, Ok(context.client.peer.ip());
-    AskIdentity: "identity", Broker, Ok(identities::own(broker, sender.map(|sender| sender.broker_id)).await);
-    ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
-    AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;
-    AskConsole: "console_question", Broker, delegated::answer(broker, call).await;
-    Delegate: "console_request", Broker, broker.execute_as(call).await;
-    history::Waiting as Local: "waiting_partitions", Broker, Ok(waiting::list(broker).await);
-    history::GiveConsent as Local: "restore_consent", Broker, history::consent(broker, call.0).await;
-    history::DemandCut as Local: "exporter_cut", Broker, broker.export.demand_cut().await;
-    history::RemoveCut as Local: "exporter_purge_cut", Broker, history::purge_cut(broker, call.0).await;
-    history::ReplicaStarts as Local: "replica_starts", Broker, Ok(history::starts(broker, &call.0));
-    history::OnlyInBucket as Local: "only_in_bucket", Broker, Ok(history::only_in_bucket(broker, call.0));
-    history::CompactedStarts as Local: "compacted_starts", Broker, Ok(compacted_tiering::starts(broker, call.0).await);
-    history::HasTableFiles as Local: "has_table_files", Broker, Ok(erasure::has_table_files(broker, call.0));
-    history::KeptLogs as Local: "kept_logs", Broker, Ok(broker.replicas.tails.partitions_of(call.0));
-    history::GroupsAt as Local: "groups_at", Broker, {
+    ShareRequests: Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
+    AppendLetters as Local: Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
+    AskHealth: Broker, Ok(health::answer(&broker.host(), call.0).await);
+    TestLogin: AnyClient, Ok(context.denied_principal());
+    ListBrokenLinks: Registered, Ok(broker.links().own_broken_links().await);
+    AskAddress: Broker, Ok(context.client.peer.ip());
+    AskIdentity: Broker, Ok(identities::own(broker, sender.map(|sender| sender.broker_id)).await);
+    ExportStep: Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
+    AskUsage: Gate(ClusterAction), broker.balancer.own_usage().await;
+    AskConsole: Broker, delegated::answer(broker, call).await;
+    Delegate: Broker, broker.execute_as(call).await;
+    history::Waiting as Local: Broker, Ok(waiting::list(broker).await);
+    history::GiveConsent as Local: Broker, history::consent(broker, call.0).await;
+    history::DemandCut as Local: Broker, broker.export.demand_cut().await;
+    history::RemoveCut as Local: Broker, history::purge_cut(broker, call.0).await;
+    history::ReplicaStarts as Local: Broker, Ok(history::starts(broker, &call.0));
+    history::OnlyInBucket as Local: Broker, Ok(history::only_in_bucket(broker, call.0));
+    history::CompactedStarts as Local: Broker, Ok(compacted_tiering::starts(broker, call.0).await);
+    history::HasTableFiles as Local: Broker, Ok(erasure::has_table_files(broker, call.0));
+    history::KeptLogs as Local: Broker, Ok(broker.replicas.tails.partitions_of(call.0));
+    history::GroupsAt as Local: Broker, {
         let (topic, offsets) = &call.0;
         Ok(history::groups_at(broker, topic, offsets))
     };
-    history::Producers as Local: "producer_snapshot", Broker, {
+    history::Producers as Local: Broker, {
         let (id, index, offset) = call.0;
         history::producers(broker, id, index, offset).await
     };
-    Settle as Local: "settle_rewinds", Broker, rewinds::answer(broker, call.0).await;
-    Recall as Local: "recall_commits", Broker, torn_transactions::answer(broker, call.0).await;
-    ExecuteImport as Local: "exporter_import", Broker, import::importer(broker)?.execute(*call.0).await;
-    ImportProgress as Local: "import_progress", Broker, import::importer(broker)?.progress(call.0).await;
-    CheckImport as Local: "import_check", Broker, Ok(import::importer(broker)?.check(&call.0).await);
-    CommitImported as Local: "import_commit", Broker, Ok(import::commit_all(broker, &call.0).await);
+    Settle as Local: Broker, rewinds::answer(broker, call.0).await;
+    Recall as Local: Broker, torn_transactions::answer(broker, call.0).await;
+    ExecuteImport as Local: Broker, import::importer(broker)?.execute(*call.0).await;
+    ImportProgress as Local: Broker, import::importer(broker)?.progress(call.0).await;
+    CheckImport as Local: Broker, Ok(import::importer(broker)?.check(&call.0).await);
+    CommitImported as Local: Broker, Ok(import::commit_all(broker, &call.0).await);
 
-    cli::ListUndo: "undelete_list", Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);
-    cli::Undelete: "undelete", OnEntry(Read, call.0.key), {
+    cli::ListUndo: Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);
+    cli::Undelete: OnEntry(Read, call.0.key), {
         topics.insert(call.0.name.clone());
         commands::undo(context, call.0, false).await
     },
         audit json!({"undo": call.0});
-    cli::Replace: "undelete_replace", OnEntry(Read, call.0.key), {
+    cli::Replace: OnEntry(Read, call.0.key), {
         topics.insert(call.0.name.clone());
         commands::undo(context, call.0, true).await
     },
         audit json!({"replace": call.0});
-    cli::ListRewinds: "rewind_list", Filtered, Ok(commands::list_rewinds(context, call.0));
-    cli::ListLateTopics: "late_topic_list", Filtered, Ok(commands::list_late_topics(context));
-    cli::ListFragileTopics: "fragile_topic_list", Filtered, Ok(commands::list_fragile_topics(context));
-    cli::DescribeView: "view", AnyClient, Ok(view::describe(context));
-    cli::SurveyLinks: "link_survey", AnyClient, Ok(view::broken_links(context).await);
-    cli::Abandon: "restore_gone", On(Alter, CLUSTER), commands::abandon(context, call.0).await.inspect(|moved| topics.extend(commands::topics_of(moved))),
+    cli::ListRewinds: Filtered, Ok(commands::list_rewinds(context, call.0));
+    cli::ListLateTopics: Filtered, Ok(commands::list_late_topics(context));
+    cli::ListFragileTopics: Filtered, Ok(commands::list_fragile_topics(context));
+    cli::DescribeView: AnyClient, Ok(view::describe(context));
+    cli::SurveyLinks: AnyClient, Ok(view::broken_links(context).await);
+    cli::Abandon: On(Alter, CLUSTER), commands::abandon(context, call.0).await.inspect(|moved| topics.extend(commands::topics_of(moved))),
         audit (!call.0.is_dry_run).then(|| json!({"gone": call.0.brokers}));
-    cli::Purge: "purge", OnEntry(Delete, call.0), commands::purge(context, call.0).await,
+    cli::Purge: OnEntry(Delete, call.0), commands::purge(context, call.0).await,
         audit json!({"purge": call.0});
-    cli::ListWaiting: "restore_list", On(Describe, CLUSTER), commands::list_waiting(broker).await;
-    cli::Restore: "restore", On(Alter, CLUSTER), commands::restore(context, call.0, topics).await,
+    cli::ListWaiting: On(Describe, CLUSTER), commands::list_waiting(broker).await;
+    cli::Restore: On(Alter, CLUSTER), commands::restore(context, call.0, topics).await,
         audit json!({"restore": call.0});
-    cli::TakeCut: "cut", On(Alter, CLUSTER), broker.ask_exporter(history::DemandCut, LONG_TIMEOUT).await,
+    cli::TakeCut: On(Alter, CLUSTER), broker.ask_exporter(history::DemandCut, LONG_TIMEOUT).await,
         audit json!("take_cut");
-    cli::ListKeptCuts: "cut_list", On(Describe, CLUSTER), listing::kept_cuts(broker).await;
-    cli::PurgeCut: "cut_purge", On(Alter, CLUSTER), commands::purge_cut(context, call.0).await,
+    cli::ListKeptCuts: On(Describe, CLUSTER), listing::kept_cuts(broker).await;
+    cli::PurgeCut: On(Alter, CLUSTER), commands::purge_cut(context, call.0).await,
         audit json!({"purge_cut": call.0});
-    cli::StartUpload: "upload", On(Alter, Resource::topic(&call.0.topic)), upload::start(broker, &call.0),
+    cli::StartUpload: On(Alter, Resource::topic(&call.0.topic)), upload::start(broker, &call.0),
         audit json!({"upload": {"topic": call.0.topic}});
-    cli::DescribeUpload: "upload_status", On(Describe, Resource::topic(&call.0.topic)), upload::describe(broker, &call.0);
-    cli::StartRepair: "repair_table", On(if call.0.must_start_over { Delete } else { Alter }, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
+    cli::DescribeUpload: On(Describe, Resource::topic(&call.0.topic)), upload::describe(broker, &call.0);
+    cli::StartRepair: On(if call.0.must_start_over { Delete } else { Alter }, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
         audit json!({(if call.0.must_start_over { "start_table_over" } else { "repair_table" }): {
             "topic": call.0.topic, "rewrite": call.0.must_rewrite, "recreate": call.0.must_recreate, "accept_loss": call.0.accepts_loss
         }});
-    cli::DescribeRepair: "repair_table_status", On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
-    cli::CurrentState: "current_state", On(Read, Resource::topic(&call.0.topic)), table_queries::current_state(broker, &call.0).await;
-    cli::EstimateTable: "table_cost", On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
-    cli::EstimateLag: "lag_cost", On(Describe, lag_cost::resource(&call.0)), Ok(lag_cost::estimate(broker, &call.0).await);
-    cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), {
+    cli::DescribeRepair: On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
+    cli::CurrentState: On(Read, Resource::topic(&call.0.topic)), table_queries::current_state(broker, &call.0).await;
+    cli::EstimateTable: On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
+    cli::EstimateLag: On(Describe, lag_cost::resource(&call.0)), Ok(lag_cost::estimate(broker, &call.0).await);
+    cli::Import: On(Alter, CLUSTER), {
         let report = broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await;
         report.inspect(|report| topics.extend(report.topics.iter().map(|row| row.topic.clone())))
     },
-        audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. });
+        audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. }), named commands::import_name(&call.0);
 
-    cli::Drain: "drain", Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, true)).await,
+    cli::Drain: Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, true)).await,
         audit json!({"drain": call.0});
-    cli::Undrain: "undrain", Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, false)).await,
+    cli::Undrain: Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, false)).await,
         audit json!({"undrain": call.0});
-    cli::Balance: "balance", Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(true)).await,
+    cli::Balance: Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(true)).await,
         audit json!("balance");
-    cli::CancelBalance: "balance_cancel", Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(false)).await,
+    cli::CancelBalance: Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(false)).await,
         audit json!("cancel_balance");
-    cli::PlanDrain: "drain_plan", Gate(Describe), broker.balancer.report(false).await;
-    cli::PlanBalance: "balance_plan", Gate(Describe), broker.balancer.report(true).await;
+    cli::PlanDrain: Gate(Describe), broker.balancer.report(false).await;
+    cli::PlanBalance: Gate(Describe), broker.balancer.report(true).await;
 }

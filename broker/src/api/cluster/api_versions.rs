@@ -1,14 +1,17 @@
 //! ApiVersions (18). Rules: A-1 … A-6, W-11, D-60.
 
 use bytes::Bytes;
+use strandline_metadata::retired;
+use strandline_metadata::{Image, Metadata};
 use strandline_net::Outcome;
 use strandline_node::features;
+use strandline_types::BrokerId;
 use strandline_wire::messages::ApiVersionsRequest;
 use strandline_wire::messages::api_versions_response::{
     ApiVersion, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
 use strandline_wire::{
-    ErrorCode, WireError, decode_request, encode_response_with_header, served_apis,
+    ErrorCode, RequestHeader, WireError, decode_request, encode_response_with_header, served_apis,
 };
 
 use crate::api::context::{RequestContext, respond, text};
@@ -16,36 +19,58 @@ use crate::api::context::{RequestContext, respond, text};
 pub(crate) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, WireError> {
     let header = &context.header;
     if !header.api.serves(header.version) {
-        // respond with version 0, which every client can read.
-        let response = ApiVersionsResponse::default()
-            .with_error_code(ErrorCode::UnsupportedVersion.code())
-            .with_api_keys(keys());
-        context.count_error(response.error_code);
-        let bytes = encode_response_with_header(header.api, 0, header.correlation_id, &response)?;
-        return Ok(Outcome::frame(bytes));
+        context.count_error(ErrorCode::UnsupportedVersion.code());
+        return Ok(Outcome::frame(unsupported_version(header)?));
     }
-    let request: ApiVersionsRequest = decode_request(header, body)?;
-    if let Some(code) = fault(context, &request) {
-        // W-11: the connection stays open.
-        let response = ApiVersionsResponse::default().with_error_code(code.code());
-        return Ok(respond(context, response));
-    }
-    let mut response = ApiVersionsResponse::default().with_api_keys(keys());
-    if header.version >= 3 {
-        add_features(context, &mut response);
-    }
+    let request = decode_request(header, body)?;
+    let broker = &context.broker;
+    let response = describe(
+        &broker.metadata,
+        broker.node_id,
+        context.version(),
+        &request,
+    );
     Ok(respond(context, response))
 }
 
-fn fault(context: &RequestContext, request: &ApiVersionsRequest) -> Option<ErrorCode> {
-    if context.version() >= 3 && !has_valid_software(request) {
+/// responds with version 0, which every client can read.
+pub(crate) fn unsupported_version(header: &RequestHeader) -> Result<Bytes, WireError> {
+    let response = ApiVersionsResponse::default()
+        .with_error_code(ErrorCode::UnsupportedVersion.code())
+        .with_api_keys(keys());
+    encode_response_with_header(header.api, 0, header.correlation_id, &response)
+}
+
+pub(crate) fn describe(
+    metadata: &Metadata,
+    node_id: BrokerId,
+    version: i16,
+    request: &ApiVersionsRequest,
+) -> ApiVersionsResponse {
+    if let Some(code) = fault(metadata.cluster_id(), node_id, version, request) {
+        // W-11: the connection stays open.
+        return ApiVersionsResponse::default().with_error_code(code.code());
+    }
+    let mut response = ApiVersionsResponse::default().with_api_keys(keys());
+    if version >= 3 {
+        add_features(&metadata.image(), version, &mut response);
+    }
+    response
+}
+
+fn fault(
+    cluster_id: &str,
+    own_id: BrokerId,
+    version: i16,
+    request: &ApiVersionsRequest,
+) -> Option<ErrorCode> {
+    if version >= 3 && !has_valid_software(request) {
         return Some(ErrorCode::InvalidRequest);
     }
-    let broker = &context.broker;
     let node_id = Some(request.node_id).filter(|id| *id != -1);
     match (request.cluster_id.as_deref(), node_id) {
         (None, None) => None,
-        (Some(cluster), Some(id)) if cluster == broker.cluster_id && id == broker.node_id.0 => None,
+        (Some(cluster), Some(id)) if cluster == cluster_id && id == own_id.0 => None,
         // KIP-1242: the address now belongs to another node, so the client's metadata is stale.
         (Some(_), Some(_)) => Some(ErrorCode::RebootstrapRequired),
         _ => Some(ErrorCode::InvalidRequest),
@@ -63,12 +88,11 @@ fn keys() -> Vec<ApiVersion> {
 }
 
 /// Adds the features that this broker supports and the cluster's finalized features (D-60).
-fn add_features(context: &RequestContext, response: &mut ApiVersionsResponse) {
-    let image = context.broker.metadata.image();
+fn add_features(image: &Image, version: i16, response: &mut ApiVersionsResponse) {
     // old clients reject a range that starts at 0.
     let advertised = features::SUPPORTED
         .iter()
-        .filter(|f| f.min > 0 || context.version() >= 4);
+        .filter(|f| f.min > 0 || version >= 4);
     let supported = advertised.map(|feature| {
         SupportedFeatureKey::default()
             .with_name(text(feature.name))
@@ -76,7 +100,9 @@ fn add_features(context: &RequestContext, response: &mut ApiVersionsResponse) {
             .with_max_version(feature.max)
     });
     response.supported_features = supported.collect();
-    let finalized = image.features().iter().map(|(name, level)| {
+    let levels = image.features().iter();
+    let levels = levels.filter(|(name, _)| !retired::is_feature(name));
+    let finalized = levels.map(|(name, level)| {
         FinalizedFeatureKey::default()
             .with_name(text(name))
             .with_max_version_level(level)

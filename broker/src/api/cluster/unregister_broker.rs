@@ -1,5 +1,6 @@
 //! UnregisterBroker (64).
 
+use strandline_metadata::Metadata;
 use strandline_types::BrokerId;
 use strandline_wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
@@ -10,8 +11,15 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: UnregisterBrokerRequest,
 ) -> UnregisterBrokerResponse {
+    apply(&context.broker.metadata, &request).await
+}
+
+pub(crate) async fn apply(
+    metadata: &Metadata,
+    request: &UnregisterBrokerRequest,
+) -> UnregisterBrokerResponse {
     let id = BrokerId(request.broker_id.0);
-    match context.broker.metadata.unregister_broker(id).await {
+    match metadata.unregister_broker(id).await {
         Ok(()) => UnregisterBrokerResponse::default(),
         Err(error) => UnregisterBrokerResponse::default()
             .with_error_code(error_codes::for_metadata(&error).code())

@@ -1,6 +1,6 @@
 //! UpdateFeatures (57). Rule: D-61.
 
-use strandline_metadata::FeatureUpdate;
+use strandline_metadata::{FeatureUpdate, Metadata};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::update_features_response::UpdatableFeatureResult;
 use strandline_wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
@@ -13,13 +13,20 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: UpdateFeaturesRequest,
 ) -> UpdateFeaturesResponse {
+    apply(&context.broker.metadata, context.version(), &request).await
+}
+
+pub(crate) async fn apply(
+    metadata: &Metadata,
+    version: i16,
+    request: &UpdateFeaturesRequest,
+) -> UpdateFeaturesResponse {
     let updates = request.feature_updates.iter().map(|update| FeatureUpdate {
         name: update.feature.to_string(),
         level: update.max_version_level,
         allow_downgrade: update.allow_downgrade || matches!(update.upgrade_type, 2 | 3),
     });
-    let metadata = &context.broker.metadata;
-    let refuse = |code, why: String| request.refusal(context.version(), code, &why);
+    let refuse = |code, why: String| request.refusal(version, code, &why);
     let mut types = request
         .feature_updates
         .iter()

@@ -124,11 +124,7 @@ fn session_request(
                 current_leader_epoch: p.current_leader_epoch,
                 last_fetched_epoch: p.last_fetched_epoch,
                 log_start_offset: p.log_start_offset,
-                // Before version 18, a follower cannot say whether it has consumers.
-                awaits_high_watermark: match context.version() >= 18 {
-                    true => p.high_watermark != i64::MAX,
-                    false => limits.selects_replicas,
-                },
+                awaits_high_watermark: p.high_watermark != i64::MAX,
             });
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strandline_metadata::Image;
-use strandline_security::{AuditEvent, Topics, short_name};
+use strandline_security::{Actor, AuditEvent, AuditLog, Topics, short_name};
 use strandline_types::TopicId;
 use strandline_wire::{ErrorCode, Request};
 
@@ -122,36 +122,54 @@ pub(crate) fn record_about(
     target: Value,
     code: Option<i16>,
 ) {
-    let (event, result) = match code.and_then(ErrorCode::from_code) {
-        Some(ErrorCode::None) => (AuditEvent::Change, "success".to_owned()),
-        // The controller may still commit the change.
-        None | Some(ErrorCode::RequestTimedOut | ErrorCode::NotController) => {
-            (AuditEvent::Change, "unknown".to_owned())
-        }
-        Some(code) => (AuditEvent::FailedChange, format!("{code:?}")),
-    };
-    write(context, event, || topics, target, &result);
+    Auditor::of(context).record(topics, target, code);
 }
 
 /// Writes the line for a change that was denied as a whole.
 pub(crate) fn record_denial(context: &RequestContext, topics: impl FnOnce() -> Topics) {
-    write(
-        context,
-        AuditEvent::FailedChange,
-        topics,
-        Value::Null,
-        "denied",
-    );
+    Auditor::of(context).record_denial(topics);
 }
 
-fn write(
-    context: &RequestContext,
-    event: AuditEvent,
-    topics: impl FnOnce() -> Topics,
-    target: Value,
-    result: &str,
-) {
-    let details = || json!({"api": context.header.api.name, "target": target, "result": result});
-    let audit = &context.broker.authorization.audit;
-    audit.record_about(event, context.actor(), topics, details);
+/// Writes the lines of one request.
+pub(crate) struct Auditor<'a> {
+    pub(crate) log: &'a AuditLog,
+    pub(crate) api: &'static str,
+    pub(crate) actor: Actor<'a>,
+}
+
+impl<'a> Auditor<'a> {
+    fn of(context: &'a RequestContext) -> Self {
+        Self {
+            log: &context.broker.authorization.audit,
+            api: context.header.api.name,
+            actor: context.actor(),
+        }
+    }
+
+    pub(crate) fn record(&self, topics: Topics, target: Value, code: Option<i16>) {
+        let (event, result) = match code.and_then(ErrorCode::from_code) {
+            Some(ErrorCode::None) => (AuditEvent::Change, "success".to_owned()),
+            // The controller may still commit the change.
+            None | Some(ErrorCode::RequestTimedOut | ErrorCode::NotController) => {
+                (AuditEvent::Change, "unknown".to_owned())
+            }
+            Some(code) => (AuditEvent::FailedChange, format!("{code:?}")),
+        };
+        self.write(event, || topics, target, &result);
+    }
+
+    pub(crate) fn record_denial(&self, topics: impl FnOnce() -> Topics) {
+        self.write(AuditEvent::FailedChange, topics, Value::Null, "denied");
+    }
+
+    fn write(
+        &self,
+        event: AuditEvent,
+        topics: impl FnOnce() -> Topics,
+        target: Value,
+        result: &str,
+    ) {
+        let details = || json!({"api": self.api, "target": target, "result": result});
+        self.log.record_about(event, self.actor, topics, details);
+    }
 }

@@ -6,10 +6,7 @@
 use std::sync::Arc;
 
 use strandline_config::{DEAD_LETTER_COPY, DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
-use strandline_metadata::{
-    ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, METADATA_VERSION, REWIND_LEVEL,
-    altered,
-};
+use strandline_metadata::{ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, altered};
 use strandline_types::AclOperation::{Alter, AlterConfigs, Write};
 use strandline_types::Resource;
 use strandline_wire::ErrorCode;
@@ -69,9 +66,6 @@ pub(crate) async fn check(
             DEAD_LETTER_COPY => !keeps_copies,
             _ => true,
         });
-    }
-    if image.features().level(METADATA_VERSION) < REWIND_LEVEL {
-        return Ok(());
     }
     let starts_copies =
         new.deadletterqueue_copy_record_enable && !old.deadletterqueue_copy_record_enable;

@@ -84,7 +84,7 @@ async fn write(
         sent_ms: time_in(SENT_TAG),
         decided_ms: time_in(DECIDED_TAG),
     };
-    // Tools and older brokers send no leader epoch.
+    // Tools send no leader epoch.
     let field = marker.unknown_tagged_fields.get(&LEADER_EPOCH_TAG);
     let bytes = field.and_then(|field| field.first_chunk().copied());
     let leader_epoch = bytes.map_or(-1, i32::from_be_bytes);

@@ -9,7 +9,7 @@ use strandline_balancer::messages::{Report, Usage};
 use strandline_balancer::{Options, Plan};
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata, NewReplicas, RequestError};
-use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
+use strandline_node::call::commands::BALANCER_TIMEOUT_MS;
 use strandline_node::call::{Refusal, unavailable};
 use strandline_security::TlsContexts;
 use strandline_types::{BrokerId, millis_or_zero};
@@ -23,7 +23,7 @@ use crate::cluster::peers::Peers;
 
 strandline_node::calls! {
     /// Returns a broker's disk usage.
-    pub(crate) AskUsage(()) -> Usage, BalancerUsage;
+    pub(crate) AskUsage(()) -> Usage, "disk_usage";
 }
 
 /// How long a plan waits for a broker's report.

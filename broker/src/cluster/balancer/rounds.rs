@@ -78,9 +78,7 @@ impl Rounds {
         let balancer = Arc::clone(&self.balancer);
         let config = balancer.host.config.get();
         let clock = &balancer.host.clock;
-        if image.cluster().balancer() != Some(balancer.node_id)
-            || balancer.metadata.check_balancer_level().is_err()
-        {
+        if image.cluster().balancer() != Some(balancer.node_id) {
             return IDLE_INTERVAL;
         }
         let settings = &config.strandline;

@@ -3,15 +3,12 @@
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_group_coordinator::{Cluster, OffsetFormat, ShareTiming, Timing};
+use strandline_group_coordinator::{Cluster, ShareTiming, Timing};
 use strandline_hosting::topic_config;
-use strandline_metadata::{ConfigResource, Image, ImageChanges, METADATA_VERSION};
+use strandline_metadata::{ConfigResource, Image, ImageChanges};
 use strandline_types::{Offset, ResourceType, TopicId};
 
 use crate::cluster::client_metadata::ClientMetadata;
-
-/// The level of [`METADATA_VERSION`] from which all brokers read [`OffsetFormat::TrailingTags`].
-const TAGGED_OFFSETS_LEVEL: i16 = 4;
 
 #[derive(Debug)]
 pub(crate) struct ClusterView {
@@ -104,14 +101,6 @@ impl Cluster for ClusterView {
         self.image
             .rewind_history()
             .lowest_end_after(id, index, stamp)
-    }
-
-    fn offset_format(&self) -> OffsetFormat {
-        if self.image.features().level(METADATA_VERSION) < TAGGED_OFFSETS_LEVEL {
-            OffsetFormat::Version4
-        } else {
-            OffsetFormat::TrailingTags
-        }
     }
 
     fn imported_until_ms(&self, topic: &str) -> Option<i64> {

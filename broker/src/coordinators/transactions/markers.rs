@@ -18,7 +18,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use strandline_coordinator::{AppendError, Machine, TransactionEnd};
-use strandline_env::{Clock, Pool};
+use strandline_env::{Backoff, BackoffOptions, Clock, Pool};
 use strandline_hosting::{Appender, Partition, PartitionError, ReplicaManager, open_transactions};
 use strandline_metadata::{KeptOutcomeRecord, Metadata};
 use strandline_transaction_coordinator::{Markers, TransactionShard};
@@ -38,9 +38,8 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Commit timeout for markers sent by another broker. It is shorter because that broker's other
 /// markers wait for the response.
 const REQUESTED_COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The initial retry backoff. It doubles up to `MAX_BACKOFF`.
-const FIRST_BACKOFF: Duration = Duration::from_millis(20);
-const MAX_BACKOFF: Duration = Duration::from_secs(1);
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_millis(20), Duration::from_secs(1));
 
 /// Writes markers to the partitions that this broker leads, and sends the rest to their leaders.
 #[derive(Debug)]
@@ -316,7 +315,7 @@ impl PendingMarker {
         let markers = &self.markers;
         let partition = &self.partition;
         let id = &*markers.transactional_id;
-        let mut wait = FIRST_BACKOFF;
+        let mut backoff = Backoff::new(BACKOFF);
         let mut late = None;
         // Once the shard is unloaded, the next coordinator is responsible for its transactions.
         while self.shard.read(TransactionShard::is_active) {
@@ -343,8 +342,7 @@ impl PendingMarker {
                         let late_ms = warning.late_ms;
                         tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "transaction markers cannot be written: read_committed consumers of the partition are blocked until a retry succeeds");
                     }
-                    writer.clock.sleep(wait).await;
-                    wait = (wait * 2).min(MAX_BACKOFF);
+                    writer.clock.sleep(backoff.next_delay()).await;
                 }
             }
         }

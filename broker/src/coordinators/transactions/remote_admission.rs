@@ -12,7 +12,7 @@
 use std::time::Duration;
 
 use strandline_coordinator::Producer;
-use strandline_env::Clock;
+use strandline_env::{Backoff, BackoffOptions, Clock};
 use strandline_metadata::Metadata;
 use strandline_transaction_coordinator::{AddPartitionsRequest, TransactionError};
 use strandline_types::{BrokerId, TRANSACTION_STATE_TOPIC, TopicPartition};
@@ -96,7 +96,7 @@ impl RemoteAdmission {
         mut before_each: impl FnMut(&mut AddPartitionsRequest),
     ) -> Result<(), TransactionError> {
         let deadline = self.clock.monotonic() + retry.max;
-        let mut backoff = FIRST_BACKOFF.min(retry.backoff);
+        let mut backoff = Backoff::new(BackoffOptions::doubling(FIRST_BACKOFF, retry.backoff));
         loop {
             before_each(&mut request);
             let query = AdmissionQuery {
@@ -112,8 +112,7 @@ impl RemoteAdmission {
             if !is_busy || self.clock.monotonic() >= deadline {
                 return added;
             }
-            self.clock.sleep(backoff).await;
-            backoff = (backoff * 2).min(retry.backoff);
+            self.clock.sleep(backoff.next_delay()).await;
         }
     }
 

@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
 use strandline_hosting::Partition;
 use strandline_hosting::coordinators::{Answer, Question};
-use strandline_metadata::{Image, METADATA_VERSION, Metadata, REWIND_LEVEL};
+use strandline_metadata::{Image, Metadata};
 use strandline_records::records;
 use strandline_transaction_coordinator::{
     History, RecordKey, Rewinds, TransactionShard, decode_value,
@@ -78,16 +78,15 @@ pub(super) fn awaits_rewind(image: &Image, partition: &TopicPartition) -> bool {
     let Some(state) = topic.partition(partition.partition) else {
         return false;
     };
-    let is_coming = match (state.leader, state.unclean_epoch()) {
+    match (state.leader, state.unclean_epoch()) {
         (None, _) => state.state().awaits_log_ends(),
-        // A topic that was undeleted below the feature level has such an epoch too, and serves.
+        // A topic that an old release has undeleted has such an epoch too, and serves.
         (Some(_), Some(epoch)) if state.isr.len() < state.replicas.len() => image
             .rewind_history()
             .last_rewind(topic.id(), partition.partition)
             .is_none_or(|rewind| rewind.leader_epoch < epoch),
         (Some(_), _) => false,
-    };
-    is_coming && image.features().level(METADATA_VERSION) >= REWIND_LEVEL
+    }
 }
 
 /// Returns a partition's name, and the one that it had before an undelete, if that differs.

@@ -10,7 +10,6 @@ use futures::future::BoxFuture;
 use strandline_hosting::work::{Job, Kind, Need, Outcome, Room, Work};
 use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition, remote_start};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
-use strandline_node::call::Refusal;
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use strandline_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -232,15 +231,10 @@ async fn producers_on_leader(
     offset: Offset,
 ) -> Result<Bytes, String> {
     let call = Producers((partition.log.topic_id(), partition.id.partition, offset));
-    match broker.ask(peers, leader, call, calls::TIMEOUT).await {
-        Ok(snapshot) => Ok(snapshot.into()),
-        // Release 0.4.0 lacks the call, and a rolling upgrade waits for this replica.
-        Err(Refusal::TooOld) => {
-            tracing::error!(partition = %partition.id, "the state of the producers is lost: this replica may store retries twice, and serve aborted records; empty its disk after the leader's upgrade");
-            Ok(Bytes::new())
-        }
-        Err(refusal) => Err(refusal.to_string()),
-    }
+    let snapshot = broker.ask(peers, leader, call, calls::TIMEOUT).await;
+    snapshot
+        .map(Bytes::from)
+        .map_err(|refusal| refusal.to_string())
 }
 
 /// Requests one of the leader's start offsets.

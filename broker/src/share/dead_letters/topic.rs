@@ -9,7 +9,7 @@ use bytes::{Buf, Bytes};
 use strandline_config::{CompressionType, TopicConfig};
 use strandline_hosting::{Appender, topic_config};
 use strandline_metadata::{NewTopic, RequestError};
-use strandline_node::call::adapter::Raw;
+use strandline_node::call::Raw;
 use strandline_records::{Batch, Compression, validate_produce};
 use strandline_types::{BrokerId, RequiredAcks, TopicId, TopicName, TopicPartition, size_or_zero};
 use uuid::Uuid;
@@ -20,7 +20,7 @@ use crate::share::dead_letters::batch::Room;
 
 strandline_node::calls! {
     /// Appends like a produce request with `acks=all`. Has a topic id, a partition index and a batch.
-    pub(crate) AppendLetters(Raw) -> (), DeadLetter;
+    pub(crate) AppendLetters(Raw) -> (), "dead_letters";
 }
 
 const ENABLE: &str = "errors.deadletterqueue.group.enable";

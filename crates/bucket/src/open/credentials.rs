@@ -22,7 +22,7 @@ use crate::misconfiguration::Misconfiguration;
 use crate::renewal::Renewal;
 use crate::transport::failure;
 
-/// `object_store` renews a token at least four minutes before it expires.
+/// Providers renew a token at least four minutes before it expires.
 const BRIDGE: Duration = Duration::from_secs(180);
 /// While the old token is valid, a renewal may take this long, and a failed one is followed by this pause.
 const RENEWAL_TIME: Duration = Duration::from_secs(2);
@@ -30,8 +30,8 @@ const RENEWAL_TIME: Duration = Duration::from_secs(2);
 const REJECTION_INTERVAL: Duration = Duration::from_secs(10);
 /// A chain of roles needs several requests, each on a new connection.
 const START_OVER_TIME: Duration = Duration::from_secs(5);
-/// Token services send these with the status 400, like their temporary errors.
-const REJECTIONS: [&str; 8] = [
+/// Token services send these with the status 400, like their temporary errors. The last two come without a request.
+const REJECTIONS: [&str; 9] = [
     "<Code>InvalidIdentityToken<",
     "<Code>ExpiredTokenException<",
     "<Code>ValidationError<",
@@ -40,8 +40,11 @@ const REJECTIONS: [&str; 8] = [
     "invalid_request",
     "unauthorized_client",
     "token file",
+    UNUSABLE_SOURCE,
 ];
 
+/// Precedes the name of a source that has failed before its first request.
+pub(super) const UNUSABLE_SOURCE: &str = "no AWS credentials can come from ";
 const NO_ROLE: &str = "AWS_EC2_METADATA_DISABLED is set";
 
 pub(super) type Provider<T> = Arc<dyn CredentialProvider<Credential = T>>;
@@ -75,7 +78,7 @@ fn is_header(text: &str) -> bool {
 }
 
 /// Fails if signing with the credentials would panic.
-pub(super) fn checked<T: Credential>(found: Arc<T>) -> Result<Arc<T>> {
+fn checked<T: Credential>(found: Arc<T>) -> Result<Arc<T>> {
     if found.fits_in_headers() {
         return Ok(found);
     }
@@ -86,7 +89,7 @@ pub(super) fn checked<T: Credential>(found: Arc<T>) -> Result<Arc<T>> {
     ))
 }
 
-/// Wraps the providers that `load` builds. A provider of `object_store` keeps its token until that
+/// Wraps the providers that `load` builds. A provider keeps its token until that
 /// expires, so only a new one can replace a rejected token.
 pub(super) fn guarded<T: Credential>(
     load: impl Fn() -> Result<Provider<T>> + Send + Sync + 'static,

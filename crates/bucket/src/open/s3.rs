@@ -1,13 +1,14 @@
 //! Builds the client for S3 and S3-compatible stores.
 
-mod assume_role;
+mod choice;
 mod endpoints;
 mod profile;
+mod session;
 mod signing;
-mod sources;
+mod source;
+mod token_requests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::client::HttpClient;
@@ -19,48 +20,54 @@ use crate::error::full_message;
 use crate::options::{BucketOptions, ServerSideEncryption};
 use crate::rest::{Rest, Signer};
 use crate::transport::{Transport, failure, no_retries};
+use choice::Choice;
 use endpoints::Endpoints;
 use profile::Profile;
+use session::Services;
 use signing::Signing;
-use sources::{Sources, is_source};
+use token_requests::Clients;
 
-/// A container beyond the hop limit of EC2's metadata server connects, but gets no response.
-const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 const EXPRESS: &str = "it is a directory bucket of S3 Express, which has no ordered listing and keeps objects in one zone: use a general purpose bucket";
 
 pub(super) fn open(bucket: &str, options: &BucketOptions) -> Result<(AmazonS3, Rest)> {
     let env = &options.environment;
-    let profile = profile::load(|name| env.get(name));
+    let profile = Profile::load(env).unwrap_or_else(|cause| {
+        tracing::warn!(%cause, "the AWS profile's region, ca_bundle and use_fips_endpoint do not apply: correct the file");
+        Profile::default()
+    });
     let (endpoints, region) = locate(bucket, options, &profile)?;
     let bucket_url = endpoints.bucket_url(&region);
     let bundle = env
         .get("AWS_CA_BUNDLE")
-        .or_else(|| profile.ca_bundle.clone());
-    let (transport, authorities, objection) = connect(&bucket_url, options, bundle)?;
+        .or_else(|| profile.get("ca_bundle"));
+    let (transport, objection) = connect(&bucket_url, options, bundle)?;
     let objection = endpoints
         .is_express()
         .then(|| EXPRESS.to_owned())
         .or(objection);
-    let builder = from_environment(env, endpoints.token_service(&region))
+    let builder = from_environment(env)
         .with_bucket_name(bucket)
         .with_region(&region)
         .with_config(Key::S3Endpoint, &bucket_url)
         // With this style, the library uses the URL as it is.
         .with_virtual_hosted_style_request(true)
         .with_client_options(transport.options.clone())
-        .with_http_connector(Transport {
-            metadata_timeout: Some(METADATA_TIMEOUT),
-            ..transport.clone()
-        })
         .with_retry(no_retries());
-    let sources = Sources {
-        builder: builder.clone(),
-        options: options.clone(),
+    let services = Services {
+        clients: Arc::new(Clients::new(transport.clone())),
+        clock: options.clock.clone(),
         region: region.clone(),
-        authorities,
+        sts_url: env
+            .get("AWS_ENDPOINT_URL_STS")
+            .unwrap_or_else(|| endpoints.token_service(&region)),
+        role: options.s3.role.clone(),
+    };
+    let choice = Choice {
+        environment: env.clone(),
+        services: Arc::new(services),
         has_used_profile: Arc::default(),
     };
-    let (credentials, renewal) = guarded(move || sources.load(), &options.clock)?;
+    let (credentials, renewal) = guarded(move || choice.load().map_err(failure), &options.clock)?;
     let is_anonymous = env.flag("AWS_SKIP_SIGNATURE") == Some(true);
     let found_region = Arc::default();
     let client = HttpClient::new(Signing {
@@ -95,20 +102,18 @@ pub(super) fn open(bucket: &str, options: &BucketOptions) -> Result<(AmazonS3, R
     Ok((builder.build()?, rest))
 }
 
-/// Returns the transport, the authorities from `bundle` that it trusts, and why it ignores that file.
+/// Returns the transport, and why it ignores the authorities in `bundle`.
 fn connect(
     bucket_url: &str,
     options: &BucketOptions,
     bundle: Option<String>,
-) -> Result<(Transport, Vec<Certificate>, Option<String>)> {
+) -> Result<(Transport, Option<String>)> {
     let mut objection = None;
     if let Some(path) = bundle {
-        let connected = read_authorities(&path).and_then(|authorities| {
-            let transport = Transport::new(bucket_url, options, authorities.clone())?;
-            Ok((transport, authorities))
-        });
+        let connected = read_authorities(&path)
+            .and_then(|authorities| Transport::new(bucket_url, options, authorities));
         match connected {
-            Ok((transport, authorities)) => return Ok((transport, authorities, None)),
+            Ok(transport) => return Ok((transport, None)),
             Err(error) => {
                 let why = std::error::Error::source(&error).map_or_else(String::new, full_message);
                 objection = Some(format!(
@@ -118,17 +123,13 @@ fn connect(
         }
     }
     let transport = Transport::new(bucket_url, options, Vec::new())?;
-    Ok((transport, Vec::new(), objection))
+    Ok((transport, objection))
 }
 
 /// Returns the configured region.
 pub(super) fn region(bucket: &str, options: &BucketOptions) -> Result<String> {
-    locate(
-        bucket,
-        options,
-        &profile::load(|name| options.environment.get(name)),
-    )
-    .map(|location| location.1)
+    let profile = Profile::load(&options.environment).unwrap_or_default();
+    locate(bucket, options, &profile).map(|location| location.1)
 }
 
 /// Returns the addresses and the configured region.
@@ -138,7 +139,7 @@ fn locate(bucket: &str, options: &BucketOptions, profile: &Profile) -> Result<(E
     let region = (s3.region.clone())
         .or_else(|| env.get("AWS_REGION"))
         .or_else(|| env.get("AWS_DEFAULT_REGION"))
-        .or_else(|| profile.region.clone())
+        .or_else(|| profile.get("region"))
         .unwrap_or_else(|| "us-east-1".to_owned());
     if region.contains(char::is_control) {
         return Err(failure(format!("{region:?} is not the name of a region")));
@@ -150,30 +151,28 @@ fn locate(bucket: &str, options: &BucketOptions, profile: &Profile) -> Result<(E
             .or_else(|| env.get("AWS_ENDPOINT_URL"))
             .or_else(|| env.get("AWS_ENDPOINT")),
         is_path_style: s3.path_style,
-        is_fips: env
-            .flag("AWS_USE_FIPS_ENDPOINT")
-            .unwrap_or(profile.use_fips_endpoint),
+        is_fips: env.flag("AWS_USE_FIPS_ENDPOINT").unwrap_or_else(|| {
+            let value = profile.get("use_fips_endpoint");
+            value.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        }),
     };
     Ok((endpoints, region))
 }
 
 fn read_authorities(path: &str) -> Result<Vec<Certificate>> {
-    let text = std::fs::File::open(path).and_then(strandline_env::text::read_or_latin1);
+    let text = std::fs::File::open(path).and_then(strandline_env::text::read_lossy);
     let found = Certificate::from_pem_bundle(text.map_err(failure)?.as_bytes())?;
     Some(found)
         .filter(|certificates| !certificates.is_empty())
         .ok_or_else(|| failure("the file has no certificate in PEM format"))
 }
 
-/// Reads the variables of AWS's own tools, then those of `object_store`. Later values win.
-fn from_environment(env: &Environment, token_service: String) -> AmazonS3Builder {
-    let mut builder = AmazonS3Builder::new().with_config(Key::StsEndpoint, token_service);
-    if let Some(url) = env.get("AWS_EC2_METADATA_SERVICE_ENDPOINT") {
-        builder = builder.with_metadata_endpoint(url.trim_end_matches('/'));
-    }
+/// Reads the variables of `object_store`. It uses none of its own sources of credentials.
+fn from_environment(env: &Environment) -> AmazonS3Builder {
+    let mut builder = AmazonS3Builder::new();
     for (key, value) in env.settings("AWS_") {
-        // `Signing` does the work of these two, and `Sources` chooses among the credentials.
-        if !matches!(key, Key::Checksum | Key::S3Express) && !is_source(&key) {
+        // `Signing` does the work of these two.
+        if !matches!(key, Key::Checksum | Key::S3Express) {
             builder = builder.with_config(key, value);
         }
     }

@@ -180,9 +180,8 @@ async fn azure_copy_with_a_scope_is_synchronous_and_authorizes_its_source() {
     ] {
         let server = Server::start().await;
         let bucket = server.open("az://b", |options| {
-            options.environment = [(variable, value), ("AZURE_STORAGE_ACCOUNT", "a")]
-                .into_iter()
-                .collect();
+            options.environment =
+                server.environment(&[(variable, value), ("AZURE_STORAGE_ACCOUNT", "a")]);
             options.azure.endpoint = Some(server.endpoint.clone());
             options.azure.encryption_scope = Some("s".into());
         });

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use tempfile::NamedTempFile;
 
-use super::server::{Server, object, reply};
-use crate::{Bucket, BucketOptions};
+use super::server::{Reply, Server, object, reply, with_headers};
+use crate::Bucket;
 
-const AWS_ROLE: &str = r#"{"AccessKeyId":"ROLE","SecretAccessKey":"s","Token":"t","Expiration":"2999-01-01T00:00:00Z"}"#;
+pub(super) const AWS_ROLE: &str = r#"{"AccessKeyId":"ROLE","SecretAccessKey":"s","Token":"t","Expiration":"2999-01-01T00:00:00Z"}"#;
 const AZURE_TOKEN: &str =
     r#"{"access_token":"IDENTITY","expires_in":3600,"expires_on":"32472144000"}"#;
 
@@ -18,9 +18,18 @@ pub(super) fn file_with(text: &str) -> NamedTempFile {
     file
 }
 
+/// Returns the response of EC2's metadata server to the request that starts a session.
+pub(super) fn metadata_token() -> Reply {
+    with_headers(
+        200,
+        "x-aws-ec2-metadata-token-ttl-seconds: 21600\r\n",
+        "session",
+    )
+}
+
 pub(super) fn open(server: &Server, url: &str, variables: &[(&str, &str)]) -> Arc<Bucket> {
     server.open(url, |options| {
-        options.environment = variables.iter().copied().collect();
+        options.environment = server.environment(variables);
         options.s3.endpoint = Some(server.endpoint.clone());
         options.azure.endpoint = Some(server.endpoint.clone());
         options.azure.account = Some("a".into());
@@ -35,14 +44,10 @@ pub(super) async fn assert_reads_as(server: &Server, bucket: &Bucket, identity: 
 #[tokio::test]
 async fn s3_uses_the_role_of_the_instance() {
     let server = Server::start().await;
-    server.on("PUT /latest/api/token", [reply(200, "session")]);
+    server.on("PUT /latest/api/token", [metadata_token()]);
     server.on("security-credentials/ ", [reply(200, "name")]);
     server.on("security-credentials/name", [reply(200, AWS_ROLE)]);
-    let bucket = open(
-        &server,
-        "s3://b",
-        &[("AWS_METADATA_ENDPOINT", &server.endpoint)],
-    );
+    let bucket = open(&server, "s3://b", &[]);
     assert_reads_as(&server, &bucket, "Credential=ROLE/").await;
 }
 
@@ -74,19 +79,6 @@ async fn s3_uses_the_keys_of_the_chosen_profile() {
     let server = Server::start().await;
     let bucket = open(&server, "s3://b", &variables);
     assert_reads_as(&server, &bucket, "Credential=CHOSEN/").await;
-}
-
-#[test]
-fn s3_refuses_a_profile_that_would_act_as_another_identity() {
-    let config = file_with("[default]\nrole_arn = arn:aws:iam::1:role/r\n");
-    let options = BucketOptions {
-        environment: [("AWS_CONFIG_FILE", config.path().to_str().unwrap())]
-            .into_iter()
-            .collect(),
-        ..BucketOptions::default()
-    };
-    let error = Bucket::open("s3://b", options, &mut Default::default()).unwrap_err();
-    assert!(format!("{error:?}").contains("role_arn"), "{error:?}");
 }
 
 #[tokio::test]

@@ -18,14 +18,13 @@ fn open_with_clock(
     let (clock, time) = Clock::manual(0);
     let bucket = server.open(url, |options| {
         let own = [
-            ("AWS_METADATA_ENDPOINT", &*server.endpoint),
-            ("AWS_ENDPOINT_URL", &server.endpoint),
+            ("AWS_ENDPOINT_URL", &*server.endpoint),
             ("AZURE_STORAGE_ACCOUNT", "a"),
             (variable, value),
         ];
         options.clock = clock;
         options.retry = RetryPolicies::once();
-        options.environment = own.into_iter().collect();
+        options.environment = server.environment(&own);
         options.azure.endpoint = Some(server.endpoint.clone());
     });
     (bucket, time)
@@ -36,7 +35,7 @@ async fn any_failure_of_a_token_service_is_an_outage() {
     let statuses = [200, 400, 401, 403, 404, 409, 410, 429, 500].map(|status| reply(status, "no"));
     for failure in statuses.into_iter().chain([Reply::Raw(String::new())]) {
         for (url, variable) in [
-            ("s3://b", "AWS_METADATA_ENDPOINT"),
+            ("s3://b", "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
             ("az://b", "IDENTITY_ENDPOINT"),
         ] {
             let server = Server::start().await;
@@ -167,7 +166,10 @@ async fn error_shows_no_token_that_the_store_repeats() {
 async fn silent_metadata_server_means_no_credentials() {
     let server = Server::start().await;
     server.on("", [Reply::Hang]);
-    let (bucket, _time) = open_with_clock(&server, "s3://b", "AWS_REGION", "r");
+    let bucket = server.open("s3://b", |options| {
+        options.retry = RetryPolicies::once();
+        options.environment = server.environment(&[("AWS_ENDPOINT_URL", &server.endpoint)]);
+    });
     let cause = bucket.get("k").await.unwrap_err().misconfiguration();
     assert_eq!(cause, Some(crate::Misconfiguration::NoCredentials));
 }
@@ -205,7 +207,7 @@ async fn rejected_credentials_are_renewed_at_once_and_at_a_bounded_rate() {
             ];
             options.clock = clock;
             options.retry = RetryPolicies::once();
-            options.environment = own.into_iter().collect();
+            options.environment = server.environment(&own);
             options.azure.endpoint = Some(server.endpoint.clone());
         });
         server.on("GET /token", ["OLD", "NEW", "NEWEST"].map(token));

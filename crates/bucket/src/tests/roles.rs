@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 
-use super::credentials::{assert_reads_as, file_with};
+use super::credentials::{assert_reads_as, file_with, metadata_token};
 use super::server::{Reply, Server, error, reply};
 use crate::{Bucket, BucketOptions, Misconfiguration, RetryPolicies, Role};
 
@@ -16,26 +16,33 @@ const ARN: &str = "arn:aws:iam::2:role/bucket";
 const BASE: &str = r#"{"AccessKeyId":"BASE","SecretAccessKey":"s","Token":"t","Expiration":"2999-01-01T00:00:00Z"}"#;
 
 fn session(id: &str, expiration: &str) -> Reply {
+    response("AssumeRole", id, expiration)
+}
+
+pub(super) fn web_session(id: &str) -> Reply {
+    response("AssumeRoleWithWebIdentity", id, "2999-01-01T00:00:00Z")
+}
+
+fn response(action: &str, id: &str, expiration: &str) -> Reply {
     let credentials = format!(
         "<AccessKeyId>{id}</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>{expiration}</Expiration>"
     );
     reply(
         200,
         &format!(
-            "<AssumeRoleResponse xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\"><AssumeRoleResult><Credentials>{credentials}</Credentials></AssumeRoleResult></AssumeRoleResponse>"
+            "<{action}Response xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\"><{action}Result><Credentials>{credentials}</Credentials></{action}Result></{action}Response>"
         ),
     )
 }
 
-fn options(server: &Server, variables: &[(&str, &str)], has_setting: bool) -> BucketOptions {
-    let sts = format!("{}/sts", server.endpoint);
-    let services = [
-        ("AWS_ENDPOINT_URL_STS", &*sts),
-        ("AWS_METADATA_ENDPOINT", &server.endpoint),
-    ];
+pub(super) fn options(
+    server: &Server,
+    variables: &[(&str, &str)],
+    has_setting: bool,
+) -> BucketOptions {
     let mut options = BucketOptions {
         retry: RetryPolicies::once(),
-        environment: services.iter().chain(variables).copied().collect(),
+        environment: server.environment(variables),
         ..BucketOptions::default()
     };
     options.s3.endpoint = Some(server.endpoint.clone());
@@ -47,7 +54,7 @@ fn options(server: &Server, variables: &[(&str, &str)], has_setting: bool) -> Bu
     options
 }
 
-fn open(options: BucketOptions) -> Arc<Bucket> {
+pub(super) fn open(options: BucketOptions) -> Arc<Bucket> {
     Bucket::open("s3://b", options, &mut Default::default()).unwrap()
 }
 
@@ -66,7 +73,7 @@ async fn each_kind_of_base_credentials_assumes_the_role_of_the_setting_or_the_pr
             let server = Server::start().await;
             // The first check of the files starts a provider again.
             for _ in 0..2 {
-                server.on("PUT /latest/api/token", [reply(200, "session")]);
+                server.on("PUT /latest/api/token", [metadata_token()]);
                 server.on("security-credentials/ ", [reply(200, "name")]);
                 server.on("security-credentials/name", [reply(200, BASE)]);
                 server.on("authorization: pod", [reply(200, BASE)]);
@@ -136,24 +143,34 @@ async fn a_session_is_renewed_before_it_expires_and_a_refusal_names_the_role() {
 }
 
 #[tokio::test]
-async fn a_faulty_profile_is_refused_with_its_cause() {
+async fn a_chain_of_roles_starts_at_the_web_identity_and_ends_with_the_setting() {
     let server = Server::start().await;
-    for (lines, cause) in [
-        ("source_profile = default", "cycle"),
-        ("source_profile = absent", "has no credentials"),
-        ("credential_source = Laptop", "exactly one of"),
-        (
-            "credential_source = Environment",
-            "AWS_ACCESS_KEY_ID is not set",
-        ),
-        ("source_profile = x\nmfa_serial = 1", "mfa_serial"),
-    ] {
-        let config = file_with(&format!("[default]\nrole_arn = {ARN}\n{lines}\n"));
-        let variables = [("AWS_CONFIG_FILE", config.path().to_str().unwrap())];
-        let options = options(&server, &variables, false);
-        let error = Bucket::open("s3://b", options, &mut Default::default()).unwrap_err();
-        assert!(error.to_string().contains(cause), "{error}");
-    }
+    let token = file_with("token-of-the-pod\n");
+    let config = file_with(&format!(
+        "[profile pod]\nrole_arn = first\nweb_identity_token_file = {}\n\
+         [profile other]\nrole_arn = second\nsource_profile = pod\nrole_session_name = own\nduration_seconds = 900\n",
+        token.path().display()
+    ));
+    server.on("POST /sts", [web_session("FIRST")]);
+    server.on("=FIRST/", [session("SECOND", "2999-01-01T00:00:00Z")]);
+    server.on("=SECOND/", [session("THIRD", "2999-01-01T00:00:00Z")]);
+    let variables = [
+        ("AWS_CONFIG_FILE", config.path().to_str().unwrap()),
+        ("AWS_PROFILE", "other"),
+        ("AWS_WEB_IDENTITY_TOKEN_FILE", "/absent"),
+        ("AWS_ROLE_ARN", "of-the-pod"),
+    ];
+    let (clock, _time) = Clock::manual(0);
+    let bucket = open(BucketOptions {
+        clock,
+        ..options(&server, &variables, true)
+    });
+    assert_reads_as(&server, &bucket, "=THIRD/").await;
+    let forms = server.bodies.lock();
+    assert!(forms[0].contains("RoleArn=first&"), "{forms:?}");
+    assert!(forms[0].ends_with("Token=token-of-the-pod"), "{forms:?}");
+    let second = "RoleArn=second&RoleSessionName=own&DurationSeconds=900";
+    assert!(forms[1].ends_with(second), "{forms:?}");
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use prometheus_client::registry::Registry;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{Bucket, BucketOptions, RetryPolicies};
+use crate::{Bucket, BucketOptions, Environment, RetryPolicies};
 
 #[derive(Debug, Clone)]
 pub(super) enum Reply {
@@ -63,6 +63,16 @@ impl Server {
         server
     }
 
+    /// Returns `variables`, and those that make this server EC2's metadata server and STS.
+    pub(super) fn environment(&self, variables: &[(&str, &str)]) -> Environment {
+        let sts = format!("{}/sts", self.endpoint);
+        let services = [
+            ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &*self.endpoint),
+            ("AWS_ENDPOINT_URL_STS", &sts),
+        ];
+        services.iter().chain(variables).copied().collect()
+    }
+
     /// Opens a bucket on this server.
     pub(super) fn open(&self, url: &str, change: impl FnOnce(&mut BucketOptions)) -> Arc<Bucket> {
         let azure = format!(
@@ -78,7 +88,7 @@ impl Server {
         ];
         let mut options = BucketOptions {
             retry: RetryPolicies::eager(),
-            environment: variables.into_iter().collect(),
+            environment: self.environment(&variables),
             ..BucketOptions::default()
         };
         options.gcs.endpoint = Some(self.endpoint.clone());

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use serde::Deserialize;
 use strandline_config::Secret;
-use strandline_env::{Clock, USER_AGENT};
+use strandline_env::{Clock, Redirects, http_client, http_error_text};
 use strandline_net::TokenLogin;
 use strandline_security::{BasicLogin, ClientTls, FormValue, TokenRequest, TokenSource};
 use url::form_urlencoded::{Serializer, byte_serialize};
@@ -124,9 +124,7 @@ async fn form_of(request: &TokenRequest) -> Result<String, String> {
 }
 
 async fn client_of(request: &TokenRequest) -> Result<reqwest::Client, String> {
-    let mut builder = reqwest::Client::builder()
-        .user_agent(USER_AGENT)
-        .redirect(reqwest::redirect::Policy::none());
+    let mut builder = http_client(Redirects::Return);
     if let Some(ssl) = request.ssl.clone() {
         let loaded = tokio::task::spawn_blocking(move || ClientTls::load(&ssl)).await;
         let tls = loaded
@@ -150,8 +148,8 @@ fn with_login(post: reqwest::RequestBuilder, login: &BasicLogin) -> reqwest::Req
 
 fn failed(error: reqwest::Error) -> String {
     format!(
-        "the token endpoint does not respond: {:?}",
-        error.without_url()
+        "the token endpoint does not respond: {}",
+        http_error_text(error)
     )
 }
 

@@ -52,7 +52,7 @@ pub(super) fn print_for(settings: &[(String, String)]) {
 
 /// Prints the fees that these new settings of a topic or of brokers cause.
 ///
-/// The change has succeeded, even if an older broker or a missing permission prevents an estimate.
+/// The change has succeeded, even if Kafka or a missing permission prevents an estimate.
 pub(super) async fn print_costs(
     router: &Router,
     resource: Resource<'_>,

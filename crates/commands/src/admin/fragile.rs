@@ -12,7 +12,7 @@ use crate::admin::requests;
 /// A broker that hangs must not delay the rest of the output for longer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the first answer of a broker. It is `None` if all are too slow, or too old for the question.
+/// Returns the first answer of a broker. It is `None` if all are too slow, or are Kafka.
 pub(super) async fn read(router: &Router) -> Option<FragileTopics> {
     let ask = |id| {
         let call = &ListFragileTopics;

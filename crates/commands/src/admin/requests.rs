@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use strandline_client::partitions::Lookup;
-use strandline_client::{Client, Error, Message, RequestMode, Result, Router, To, incomplete};
-use strandline_node::call::adapter::Form;
+use strandline_client::{
+    Client, Error, RequestMode, Result, Router, To, calls, incomplete, string,
+};
+use strandline_metadata::METADATA_VERSION;
 use strandline_node::call::{Call, Refusal};
+use strandline_wire::messages::ApiVersionsRequest;
 
 /// The error of a call that the broker does not know.
 pub(super) const TOO_OLD: &str = "the broker is too old for this command: it must be Strandline; if it is, upgrade all nodes first";
@@ -15,25 +18,20 @@ pub(super) const CHANGE_TIMEOUT_MS: i32 = 15_000;
 /// How long a change waits until all brokers know it.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A call whose request the client can send.
-pub(super) trait Remote: Call<Form: Form<Carrier: Message>> {}
-
-impl<C: Call<Form: Form<Carrier: Message>>> Remote for C {}
-
 /// Sends a call to any broker, with retries.
-pub(super) async fn ask<C: Remote>(router: &Router, call: C) -> Result<C::Reply> {
+pub(super) async fn ask<C: Call>(router: &Router, call: C) -> Result<C::Reply> {
     let step = async || send(router, To::Any, &call, RequestMode::Plain).await;
     router.retry(step).await
 }
 
 /// Like [`ask`], for a change that the cluster refuses the second time.
-pub(super) async fn change<C: Remote>(router: &Router, call: C) -> Result<C::Reply> {
+pub(super) async fn change<C: Call>(router: &Router, call: C) -> Result<C::Reply> {
     let step = async || send(router, To::Any, &call, RequestMode::Plain).await;
     router.change(step).await
 }
 
 /// Sends each leader a call about its partitions, with retries, and joins the replies.
-pub(super) async fn ask_leaders<T, C: Remote<Reply = Vec<T>>>(
+pub(super) async fn ask_leaders<T, C: Call<Reply = Vec<T>>>(
     lookup: &Lookup<'_, Router>,
     call: impl Fn(Vec<i32>) -> C,
 ) -> Result<Vec<T>> {
@@ -56,17 +54,41 @@ pub(super) async fn ask_leaders<T, C: Remote<Reply = Vec<T>>>(
 }
 
 /// Sends a call once.
-pub(super) async fn send<C: Remote>(
+pub(super) async fn send<C: Call>(
     router: &Router,
     to: To<'_>,
     call: &C,
     mode: RequestMode,
 ) -> Result<C::Reply> {
-    C::reply(router.call(to, &call.request(), mode).await?).map_err(|refusal| match refusal {
+    let level = metadata_level(router, to).await?;
+    let reply = Box::pin(calls::send(router, to, call, mode, level)).await?;
+    reply.map_err(|refusal| match refusal {
         Refusal::TooOld => Error::Refused(TOO_OLD.to_owned()),
         Refusal::Unavailable(why) => Error::MaybeDone(why),
         _ => Error::Refused(refusal.to_string()),
     })
+}
+
+/// Returns the request that a broker answers with its features.
+pub(super) fn features_request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
+        .with_client_software_name(string("strandline"))
+        .with_client_software_version(string(env!("CARGO_PKG_VERSION")))
+}
+
+/// Returns the level of the metadata as this broker knows it, or 0 for Kafka.
+async fn metadata_level(router: &Router, to: To<'_>) -> Result<i16> {
+    let features = match router.send(to, &features_request()).await {
+        Ok(response) => response.finalized_features,
+        Err(Error::Unsupported(_)) => Vec::new(),
+        // The call itself has not been sent.
+        Err(Error::MaybeDone(why)) => return Err(Error::Unavailable(why)),
+        Err(error) => return Err(error),
+    };
+    let feature = features
+        .iter()
+        .find(|feature| &*feature.name == METADATA_VERSION);
+    Ok(feature.map_or(0, |feature| feature.max_version_level))
 }
 
 /// Waits briefly, so that the next command sees a change. The change is already committed, so a

@@ -154,9 +154,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
             );
         }
         let mut status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
-        status.rewound = rewinds::after(router, stamp.unwrap_or(i64::MAX))
-            .await?
-            .partitions;
+        status.rewound = rewinds::after(router, stamp).await?.partitions;
         let losses = match status.rewound.is_empty() {
             true => before.losses(),
             false => rewinds::losses(&status.rewound) + &rewinds::effects(&status.rewound),

@@ -2,23 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use strandline_client::{Error, Result, Router};
+use strandline_client::{Result, Router};
 use strandline_node::call::commands::ListRewinds;
 use strandline_node::history_messages::{Rewinds, Rewound, Torn};
 use strandline_recovery::registry;
 
-use crate::admin::requests::{TOO_OLD, ask};
+use crate::admin::requests::ask;
 use crate::progress::{count, time};
 
 /// The number of partitions that the text names for each reason.
 const MAX_NAMES: usize = 10;
 
-/// Returns the rewinds after the one with this stamp. An older broker has none.
+/// Returns the rewinds after the one with this stamp.
 pub(super) async fn after(router: &Router, stamp: i64) -> Result<Rewinds> {
-    let mut rewinds = match ask(router, ListRewinds(stamp)).await {
-        Err(Error::Refused(why)) if why == TOO_OLD => Rewinds::default(),
-        other => other?,
-    };
+    let mut rewinds = ask(router, ListRewinds(stamp)).await?;
     // The many partitions of the internal topics must not hide the others.
     rewinds.partitions.sort_by_key(|rewound| {
         (

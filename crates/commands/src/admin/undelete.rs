@@ -134,13 +134,7 @@ async fn change(
     } else {
         requests::change(router, Undelete(undo)).await?;
     }
-    let mut text = match stamp {
-        Some(stamp) => restored_topic(router, &mut changed, name, stamp).await,
-        None => format!(
-            "topic {name} is restored with {}.\nBelow feature level 3, records after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start.",
-            offsets(&changed.entry)
-        ),
-    };
+    let mut text = restored_topic(router, &mut changed, name, stamp).await;
     if changed.entry.cause == Cause::LoweredRetentionOfCompacted {
         text += &format!(
             "\nThis is topic {topic} as of the last cut before the change. That topic keeps its settings: correct its retention."

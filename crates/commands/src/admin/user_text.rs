@@ -1,5 +1,7 @@
 //! Reads the files in a command's arguments, and says how the command has read a value.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
 use strandline_env::text;
@@ -11,9 +13,21 @@ use crate::settings::{MAX_SETTINGS_BYTES, TOO_LARGE};
 
 /// Reads a text file. `-` is standard input.
 pub(super) fn read_text(path: &Path) -> Result<String, AdminError> {
+    read_with(path, text::read)
+}
+
+/// Like [`read_text`], for a file with comments. Its parser must refuse U+FFFD in names and values.
+pub(super) fn read_lossy_text(path: &Path) -> Result<String, AdminError> {
+    read_with(path, text::read_lossy)
+}
+
+fn read_with(
+    path: &Path,
+    decode: fn(Box<dyn Read>) -> io::Result<String>,
+) -> Result<String, AdminError> {
     let read = match path.as_os_str() == "-" {
-        true => text::read(std::io::stdin()),
-        false => text::read_file(path),
+        true => decode(Box::new(io::stdin())),
+        false => File::open(path).and_then(|file| decode(Box::new(file))),
     };
     read.map_err(|error| AdminError::usage(format!("cannot read {}: {error}", path.display())))
 }

@@ -42,7 +42,7 @@ pub(super) enum Sight {
 #[derive(Debug)]
 pub(super) enum Visibility {
     Described(View),
-    /// Kafka and release 0.5.0 lack the call, so other responses are the only evidence.
+    /// Kafka lacks the call, so other responses are the only evidence.
     Inferred(Evidence),
     /// No broker has responded in time.
     Silent,

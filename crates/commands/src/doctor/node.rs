@@ -83,7 +83,7 @@ fn prices(config: &BrokerConfig) -> Option<Finding> {
             .overridden_by(&text)
             .map_err(std::io::Error::other)
     };
-    let error = strandline_env::text::read_file(path)
+    let error = strandline_env::text::read_commented_file(path)
         .and_then(parse)
         .err()?;
     Some(Finding::problem(

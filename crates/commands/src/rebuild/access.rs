@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::{
-    AclFilter, ConfigResourceType, Image, METADATA_VERSION, OVERLAP_LEVEL, PatternFilter,
-    REWIND_LEVEL, Record, ReplayError,
+    AclFilter, ConfigResourceType, Image, METADATA_VERSION, OVERLAP_LEVEL, PatternFilter, Record,
+    ReplayError,
 };
 use strandline_types::{Acl, PatternType, Permission, ResourceType};
 
@@ -30,8 +30,9 @@ pub(super) fn with_newest(
     is_open: bool,
 ) -> Result<Image, ReplayError> {
     let is_access = |record: &Record| match record {
-        Record::AccessControlEntry(_) | Record::UserScramCredential(_) => true,
-        Record::CopiedAcls(_) => kept.features().level(METADATA_VERSION) >= REWIND_LEVEL,
+        Record::AccessControlEntry(_) | Record::UserScramCredential(_) | Record::CopiedAcls(_) => {
+            true
+        }
         Record::Config(setting) => {
             setting.resource.kind == ConfigResourceType::Broker
                 && setting

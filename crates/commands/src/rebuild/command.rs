@@ -11,9 +11,9 @@ use strandline_env::{Clock, random_uuid};
 use strandline_hosting::LogDirs;
 use strandline_hosting::disks::unsettled_replicas::note_settled;
 use strandline_log::{LogDirOptions, TailBudget};
-use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
+use strandline_metadata::{BucketRecord, Reading, create_from_image, new_cluster_id, retired};
 use strandline_node::exported_image::default_retention;
-use strandline_node::{bucket_options, dynamic_configs, features};
+use strandline_node::{bucket_options, dynamic_configs};
 use strandline_recovery::{
     Catalogue, Cut, Discovered, Heartbeat, KeptCuts, LivenessCheck, ObjectId, RecoveryError, Voters,
 };
@@ -42,8 +42,8 @@ const TAIL_BYTES: usize = 16 << 20;
 /// Why [`rebuild_at_start`] has failed.
 #[derive(Debug)]
 pub enum NotRebuilt {
-    /// The cluster reads its settings with the other meaning. Nothing was changed.
-    OtherSemantics,
+    /// The node's settings have another meaning in the cluster. Nothing was changed.
+    OlderCluster,
     /// Any other cause, as text for the operator.
     Failed(String),
 }
@@ -77,7 +77,7 @@ pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result
             )
         })
         .map_err(|error| match error {
-            RebuildError::OtherSemantics => NotRebuilt::OtherSemantics,
+            RebuildError::OlderCluster => NotRebuilt::OlderCluster,
             error => NotRebuilt::Failed(format_error(&error)),
         })
 }
@@ -176,8 +176,10 @@ impl Rebuild<'_> {
             }
         }
         let source = source::read(&catalogue, &old_id, self.options.cut, &self.live.get()).await?;
-        if features::semantics(&source.image) != self.live.get().semantics {
-            return Err(RebuildError::OtherSemantics);
+        if retired::reading(&source.image) == Reading::Older
+            && !self.live.get().older_cluster_objections.is_empty()
+        {
+            return Err(RebuildError::OlderCluster);
         }
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));

@@ -18,9 +18,9 @@ pub(crate) enum RebuildError {
     /// The text says why, and what the operator can do.
     #[error("{0}")]
     Refused(String),
-    /// Nothing was changed. The caller reads the settings in the other way, and tries again.
-    #[error("the cluster has another strandline.settings.version")]
-    OtherSemantics,
+    /// Nothing was changed. The caller reports the objections of the node's settings.
+    #[error("the node's settings have another meaning in this cluster")]
+    OlderCluster,
     #[error("cannot start the runtime")]
     Runtime(#[source] io::Error),
     #[error("cannot use {}", path.display())]

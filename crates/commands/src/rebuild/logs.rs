@@ -11,7 +11,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
 use strandline_env::Clock;
-use strandline_group_coordinator::{OffsetFormat, RecordKey};
+use strandline_group_coordinator::RecordKey;
 use strandline_hosting::LogDirs;
 use strandline_log::{Log, LogConfig, LogError, RemoteStart};
 use strandline_records::{
@@ -232,7 +232,7 @@ impl LogWriter {
         for ((group, topic, index), was, value) in ahead {
             open.append_record(
                 &RecordKey::encode_offset(&group, &topic, index)?,
-                Some(&value.encode(OffsetFormat::Version4)?),
+                Some(&value.encode()?),
             )?;
             let note = format!(
                 "group {group} continues {topic}-{index} at offset {} instead of {was}",

@@ -121,7 +121,7 @@ impl Changes<'_> {
         let intended = earlier
             .filter(|earlier| earlier.lacks_replicas())
             .map_or(old.len(), |earlier| earlier.intended_replicas());
-        let lack = redundancy::record_of_lack(image, id, index, target.len(), intended);
+        let lack = redundancy::record_of_lack(id, index, target.len(), intended);
         partition.replicas = target.clone();
         if !target.contains(&self.node_id) {
             // The replication factor stays the same, so `min.insync.replicas` keeps its meaning.
@@ -212,12 +212,6 @@ mod tests {
         })];
         records
             .extend((0..2).map(|index| new_partition(&[1, 2, 3, 4].map(BrokerId), TOPIC, index)));
-        records.push(Record::FeatureLevel(
-            strandline_metadata::FeatureLevelRecord {
-                name: strandline_metadata::METADATA_VERSION.to_owned(),
-                level: strandline_metadata::LATEST_METADATA_VERSION,
-            },
-        ));
         let old = Image::empty("old").after(&records).unwrap();
         let changes = Changes {
             now_ms: 0,

@@ -205,7 +205,7 @@ async fn read_newest(
 
 fn check_features(image: &Image) -> Result<(), ImageError> {
     for (name, level) in image.features().iter() {
-        let mut supported = features::SUPPORTED.iter();
+        let mut supported = features::registered().into_iter();
         if !supported.any(|feature| feature.name == name && level <= feature.max) {
             return Err(ImageError::Newer(format!(
                 "it uses level {level} of {name}"

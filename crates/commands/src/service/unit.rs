@@ -86,7 +86,7 @@ impl Unit {
             ..Self::default()
         };
         for path in [main.clone()].into_iter().chain(overrides(&paths)) {
-            match strandline_env::text::read_file(&path) {
+            match strandline_env::text::read_commented_file(&path) {
                 Ok(text) => unit.add(&text.replace("%i", instance.unwrap_or_default())),
                 // Only root may read an override with secrets, and the others cannot act as the service.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
@@ -166,6 +166,19 @@ pub(crate) struct Assignment<'a> {
     pub(crate) value: String,
     /// The file's text after the `=`, or after the closing quote if the value has one.
     pub(crate) unquoted: &'a str,
+}
+
+/// Reads the names and values of an `EnvironmentFile`.
+pub(super) fn read_environment(path: &Path) -> io::Result<Vec<(String, String)>> {
+    let variables = parse_environment(&strandline_env::text::read_commented_file(path)?);
+    // A line inside quotes is no comment, even if it starts with `#`.
+    if variables
+        .iter()
+        .any(|(_, value)| value.contains(char::REPLACEMENT_CHARACTER))
+    {
+        return Ok(parse_environment(&strandline_env::text::read_file(path)?));
+    }
+    Ok(variables)
 }
 
 /// Returns the names and values of an `EnvironmentFile`.

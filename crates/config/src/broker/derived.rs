@@ -7,6 +7,7 @@ use crate::broker::bootstrap_servers;
 use crate::broker::directories::absolute;
 use crate::layers::Layers;
 use crate::memory;
+use crate::strandline::{CONSOLE_AUTO_ENABLE, IPV6_ENABLE};
 
 const SELECTOR: &str = "replica.selector.class";
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
@@ -36,7 +37,7 @@ impl fmt::Debug for Machine<'_> {
     }
 }
 
-/// Computes the defaults that depend on the size and the age of the cluster.
+/// Computes the defaults that depend on the cluster.
 pub(super) fn derive_from_cluster(layers: &mut Layers) {
     let mut voters = layers.static_text("controller.quorum.voters");
     if voters.is_empty() {
@@ -45,46 +46,25 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
     let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
     let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
     let replicas = if is_large { "3" } else { "1" };
-    let undo_window_ms = if layers.dynamic.has_new_defaults {
-        "86400000"
-    } else {
-        "0"
-    };
-    let cheap = "strandline.tier.cheap.defaults.enable";
-    let is_new = layers.dynamic.has_new_defaults;
-    let is_cheap = layers.value(cheap).map_or(is_new, |given| {
-        given.text.trim().eq_ignore_ascii_case("true")
-    });
+    let is_cheap = layers
+        .value("strandline.tier.cheap.defaults.enable")
+        .is_none_or(|given| given.text.trim().eq_ignore_ascii_case("true"));
     let sweep_ms = if is_cheap { "604800000" } else { "86400000" };
     let is_directory = layers
         .static_text("strandline.store.url")
         .starts_with("file:");
-    let scrub_ms = match (layers.dynamic.has_second_defaults, is_directory) {
-        (false, _) => "0",
-        (true, true) => "604800000",
-        // A cloud can charge for each read of the history.
-        (true, false) => "-1",
-    };
-    // Remove it first, because the layers may come from an earlier state of the cluster.
-    layers.derived.remove(SELECTOR);
-    if layers.dynamic.has_second_defaults && !layers.static_text("broker.rack").is_empty() {
-        layers.derived.insert(SELECTOR, RACK_AWARE.to_owned());
-    }
+    // A cloud can charge for each read of the history.
+    let scrub_ms = if is_directory { "604800000" } else { "-1" };
     layers.derived.extend([
-        (
-            "strandline.replication.compression.enable",
-            layers.dynamic.has_second_defaults.to_string(),
-        ),
-        (cheap, is_new.to_string()),
         ("strandline.tier.sweep.interval.ms", sweep_ms.to_owned()),
         ("strandline.tier.scrub.interval.ms", scrub_ms.to_owned()),
-        (
-            "strandline.balancer.traffic.enable",
-            layers.dynamic.has_second_defaults.to_string(),
-        ),
         ("default.replication.factor", replicas.to_owned()),
-        ("strandline.undo.window.ms", undo_window_ms.to_owned()),
     ]);
+    for name in [CONSOLE_AUTO_ENABLE, IPV6_ENABLE] {
+        let implied = layers.dynamic.implied.get(name);
+        let value = implied.map_or("true", String::as_str).to_owned();
+        layers.derived.insert(name, value);
+    }
 }
 
 /// Computes the defaults that depend on the machine or on other settings.
@@ -111,6 +91,9 @@ pub(super) fn derive(layers: &mut Layers, machine: &Machine<'_>) {
             format!("file://{}", bucket.to_string_lossy()),
         ),
     ]);
+    if !layers.static_text("broker.rack").is_empty() {
+        layers.derived.insert(SELECTOR, RACK_AWARE.to_owned());
+    }
     derive_from_cluster(layers);
     let is_local = layers
         .static_text("strandline.store.url")

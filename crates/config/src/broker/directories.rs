@@ -9,7 +9,9 @@ use strandline_types::DATA_FOLDER;
 
 use crate::error::{ConfigErrors, ConfigWarning, Origin, conflict};
 use crate::layers::Layers;
-use crate::semantics::{ReadOptions, Semantics};
+
+/// Returns `true` if an earlier run has left metadata or objects in a directory.
+pub(crate) type HasData<'a> = &'a dyn Fn(&Path) -> bool;
 
 pub(crate) const DATA_DIR: &str = "strandline.data.dir";
 
@@ -17,7 +19,7 @@ pub(crate) const DATA_DIR: &str = "strandline.data.dir";
 pub(crate) fn derive_data_dir(
     layers: &mut Layers,
     current_dir: &Path,
-    options: ReadOptions<'_>,
+    has_data: HasData<'_>,
     errors: &mut ConfigErrors,
 ) -> Option<ConfigWarning> {
     let given = layers
@@ -39,26 +41,17 @@ pub(crate) fn derive_data_dir(
         let has_own_places = ["metadata.log.dir", "strandline.store.url"]
             .iter()
             .all(|name| layers.given.contains_key(name));
-        if apart.is_some() && !has_own_places && !(options.has_data)(&usual.join("metadata")) {
+        if apart.is_some() && !has_own_places && !has_data(&usual.join("metadata")) {
             errors.0.push(conflict(&[("log.dirs", &given.text), (DATA_DIR, &data_dir.text)], "the metadata and the default bucket would be outside Kafka's volume: set STRANDLINE_DATA_DIR to a durable directory, such as the folder strandline.data in the log directory"));
         }
         return apart;
-    }
-    if options.semantics == Semantics::Legacy {
-        return Some(ConfigWarning::Legacy(format!(
-            "{}: the log directory is ignored as the default of {DATA_DIR}, which stays {}. Set {DATA_DIR} to that path",
-            given.origin,
-            usual.display()
-        )));
     }
     let places: Vec<_> = log_dirs
         .map(|dir| dir.join(DATA_FOLDER))
         .chain([usual.clone()])
         .collect();
     let used = |folder, setting| {
-        let found = places
-            .iter()
-            .find(|place| (options.has_data)(&place.join(folder)));
+        let found = places.iter().find(|place| has_data(&place.join(folder)));
         found.filter(|_| !layers.given.contains_key(setting))
     };
     let used =
@@ -72,15 +65,11 @@ pub(crate) fn derive_data_dir(
 
 /// Returns the directory for the metadata's files. In a log directory they need a folder, because
 /// both have a lock and a `meta.properties`.
-pub(crate) fn metadata_dir(
-    given: PathBuf,
-    log_dirs: &[PathBuf],
-    options: ReadOptions<'_>,
-) -> PathBuf {
+pub(crate) fn metadata_dir(given: PathBuf, log_dirs: &[PathBuf], has_data: HasData<'_>) -> PathBuf {
     let inner = given.join(DATA_FOLDER).join("metadata");
-    match options.semantics {
-        Semantics::Kafka if log_dirs.contains(&given) || (options.has_data)(&inner) => inner,
-        Semantics::Kafka | Semantics::Legacy => given,
+    match log_dirs.contains(&given) || has_data(&inner) {
+        true => inner,
+        false => given,
     }
 }
 

@@ -45,7 +45,7 @@ settings! {
     controller_listener_names: Option<Vec<String>> = optional("controller.listener.names", List).keeps_data();
     "Nodes that vote in the metadata quorum, as comma-separated `id@host:port` entries. List 1, 3 or 5 nodes, each with the address of its controller listener. Use the same value on every node. Without it and `controller.quorum.bootstrap.servers`, this node runs standalone."
     controller_quorum_voters: Vec<String> = list("controller.quorum.voters", "").keeps_data();
-    "The controllers as comma-separated `host:port` entries, if `controller.quorum.voters` is empty. A controller must list all 1, 3 or 5 of them, and a broker at least one. A cluster that 0.3.3 or older created ignores it."
+    "The controllers as comma-separated `host:port` entries, if `controller.quorum.voters` is empty. A controller must list all 1, 3 or 5 of them, and a broker at least one."
     controller_quorum_bootstrap_servers: Vec<String> = list("controller.quorum.bootstrap.servers", "").keeps_data();
     "Roles of this node. A `broker` stores records and serves clients. A `controller` votes in the metadata quorum. Defaults to `broker`, plus `controller` if the node is listed in `controller.quorum.voters`."
     process_roles: Option<Vec<String>> = optional("process.roles", List).list_of(&["broker", "controller"]).keeps_data();
@@ -136,7 +136,7 @@ settings! {
     "Maximum bytes per second that this broker copies between its log directories."
     replica_alter_log_dirs_io_max_bytes_per_second: i64 = long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807").at_least(0).dynamic().keeps_data();
     "If set, the leader redirects each consumer to an in-sync replica whose `broker.rack` matches the consumer's `client.rack`. Use Kafka's value, `org.apache.kafka.common.replica.RackAwareReplicaSelector`. Any other class name has the same effect. An empty value turns it off."
-    replica_selector_class: Option<String> = derived("replica.selector.class", Text, "that value if `broker.rack` is set, but none in a cluster that release 0.4.0 or an earlier one has created").keeps_data();
+    replica_selector_class: Option<String> = derived("replica.selector.class", Text, "that value if `broker.rack` is set").keeps_data();
 
     // Background work.
     "Accepted for compatibility, but has no effect. The number of background threads is fixed."

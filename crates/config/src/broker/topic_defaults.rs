@@ -2,10 +2,10 @@
 //!
 //! Rules: D-34.
 
-use crate::def::{Setting, boolean, derived, fraction, int, list, long, one_of, optional};
+use crate::def::{Setting, boolean, fraction, int, list, long, one_of, optional};
 use crate::topic::TOPIC_SETTINGS;
 use crate::value::CompressionType;
-use crate::value::ConfigType::{Boolean, Int, Long};
+use crate::value::ConfigType::{Int, Long};
 
 const MAX: &str = "9223372036854775807";
 
@@ -178,7 +178,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
         .dynamic()
         .default_of(TOPIC_SETTINGS)
         .doc("Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."),
-    derived("strandline.tier.cheap.defaults.enable", Boolean, "true, or false in a cluster that release 0.3.3 or an earlier one has created")
+    boolean("strandline.tier.cheap.defaults.enable", "true")
         .dynamic()
         .default_of(TOPIC_SETTINGS)
         .doc("Whether tiered topics have the defaults that keep local disks small and uploads rare. See `docs/reference/capacity.md`."),

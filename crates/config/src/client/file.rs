@@ -142,6 +142,8 @@ impl fmt::Display for ClientFile {
             text.replace('\\', r"\\")
                 .replace('\n', r"\n")
                 .replace('\r', r"\r")
+                .replace('\0', r"\u0000")
+                .replace(char::REPLACEMENT_CHARACTER, r"\uFFFD")
         };
         writeln!(f, "{HEADER}")?;
         self.entries()

@@ -223,14 +223,6 @@ impl ShareGroupSettings {
     }
 }
 
-/// Returns `true` if release 0.3.3 started with any value of this broker setting. An invalid value
-/// must therefore not stop a node.
-pub(crate) fn was_ignored(name: &str) -> bool {
-    SHARE_GROUP_SETTINGS
-        .iter()
-        .any(|setting| setting.name == name)
-}
-
 fn is_simple_assignor(text: &str) -> bool {
     matches!(
         text,

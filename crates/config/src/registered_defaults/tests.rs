@@ -97,7 +97,16 @@ fn the_shortest_maximum_lag_applies() {
     assert_eq!(lag(&with_delay), "500");
 }
 
-// H-12: a node of release 0.5.0 reads these names, and takes an empty undo window for the default.
+// H-12
+#[test]
+fn a_brokers_default_undo_window_outlasts_a_shorter_one() {
+    let default = broker_config([""; 0]).unwrap();
+    let none = broker_with("strandline.undo.window.ms", "0");
+    let mixed = in_cluster(&none, &[&none, &default]);
+    assert_eq!(mixed.undo_window_ms(), 86_400_000);
+}
+
+// H-12: a node of release 0.6.0 reads these names, and takes an empty undo window for the default.
 #[test]
 fn a_broker_registers_all_that_older_nodes_read() {
     let registered = BTreeSet::from_iter(broker_config([""; 0]).unwrap().own_defaults());

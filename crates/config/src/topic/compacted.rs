@@ -33,9 +33,7 @@ impl TopicConfig {
     ) -> Overrides {
         let mut stored = wanted.clone();
         stored.remove(TIERED_COMPACTION);
-        let is_default = broker.dynamic().has_new_defaults
-            && broker.dynamic().may_compact_in_bucket
-            && broker.strandline.remote_storage_enable
+        let is_default = broker.strandline.remote_storage_enable
             && !previous.is_some_and(Self::asks_for_compaction);
         let mut marked = stored.clone();
         marked.insert(TIERED_COMPACTION.to_owned(), "true".to_owned());

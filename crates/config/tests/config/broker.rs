@@ -351,14 +351,10 @@ fn environment_names_are_unambiguous() {
 fn a_broker_is_described_with_sources() {
     let config = broker("log.retention.hours=5\nmax.connections=10");
     let dynamic = DynamicConfigs {
-        may_compact_in_bucket: false,
-        may_compact_tables: false,
         has_three_brokers: false,
         longest_retention: None,
         broker_defaults: [].into(),
-        has_new_defaults: false,
-        has_second_defaults: false,
-        has_third_defaults: false,
+        implied: [].into(),
         cluster: map(&[("max.connections", "20"), ("message.max.bytes", "5")]),
         broker: map(&[("max.connections", "30"), ("num.partitions", "4")]),
     };

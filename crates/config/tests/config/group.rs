@@ -41,17 +41,14 @@ fn an_override_is_validated_and_later_limited_by_the_broker_settings() {
 }
 
 #[test]
-fn invalid_share_settings_only_warn_because_older_releases_ignored_them() {
-    let defaults = broker("").share_groups.of_group(None);
+fn an_invalid_share_setting_stops_the_start() {
     for file in [
         "group.share.delivery.count.limit=11",
         "group.share.session.timeout.ms=6000",
         "group.share.assignors=com.example.Assignor",
         "share.coordinator.state.topic.min.isr=${file:/missing:key}",
     ] {
-        let loaded = load(file).unwrap();
-        assert_eq!(loaded.warnings.len(), 1, "{file}");
-        assert_eq!(loaded.config.share_groups.of_group(None), defaults);
+        assert!(load(file).is_err(), "{file}");
     }
 }
 

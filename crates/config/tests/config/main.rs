@@ -7,10 +7,10 @@ mod broker;
 mod connection_limits;
 mod group;
 mod kafka;
+mod kafka_settings;
 mod reference;
 mod sasl;
 mod secrets;
-mod semantics;
 mod ssl;
 mod topic;
 

@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 
 use strandline_config::{
-    BrokerConfig, ClientFile, ConfigErrors, DynamicFor, Loaded, ReadOptions, Scope, Semantics,
-    Sources, describe_broker, settings_of, validate_broker_dynamic,
+    BrokerConfig, ClientFile, ConfigErrors, DynamicFor, Loaded, Scope, Sources, describe_broker,
+    settings_of, validate_broker_dynamic,
 };
 
 use crate::{broker, errors, load, load_from, machine, map};
@@ -172,11 +172,7 @@ fn a_node_keeps_the_directory_that_has_a_joined_line_in_its_name() {
         file: Some(("f".into(), text.into())),
         ..Sources::default()
     };
-    let options = ReadOptions {
-        semantics: Semantics::Kafka,
-        has_data: &|_| true,
-    };
-    let (loaded, errors) = BrokerConfig::read(&sources, &machine(), options);
+    let (loaded, errors) = BrokerConfig::read(&sources, &machine(), &|_| true);
     assert_eq!(errors, ConfigErrors::default());
     assert_eq!(loaded.config.data_dir.as_os_str(), "/dssl.key.password=x");
 }

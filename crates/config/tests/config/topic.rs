@@ -27,13 +27,13 @@ fn described(file: &str, overrides: &[(&str, &str)], name: &str) -> ConfigEntry 
 }
 
 #[test]
-fn a_topic_without_overrides_has_kafkas_defaults_and_is_tiered() {
+fn a_topic_without_overrides_has_kafkas_defaults_and_is_tiered_cheaply() {
     let topic = resolve("", &[]);
     assert!(topic.cleanup_policy.delete && !topic.cleanup_policy.compact);
     assert_eq!(topic.retention_ms, 604_800_000);
     assert_eq!(
         (topic.local_retention_ms, topic.local_retention_bytes),
-        (604_800_000, -1)
+        (3_600_000, -1)
     );
     assert_eq!(
         (topic.segment_bytes, topic.segment_ms),
@@ -42,7 +42,7 @@ fn a_topic_without_overrides_has_kafkas_defaults_and_is_tiered() {
     assert_eq!(topic.compression_type, CompressionType::Producer);
     assert_eq!(topic.max_message_bytes, 1_048_588);
     assert!(topic.remote_storage_enable);
-    assert_eq!(topic.strandline_tier_max_delay_ms, 3_600_000);
+    assert_eq!(topic.strandline_tier_max_delay_ms, 86_400_000);
     assert!(!resolve("strandline.remote.storage.enable=false", &[]).remote_storage_enable);
     assert!(!resolve("remote.log.storage.system.enable=false", &[]).remote_storage_enable);
 }
@@ -65,14 +65,10 @@ fn a_topic_inherits_unset_values_from_the_broker() {
         7
     );
     let dynamic = DynamicConfigs {
-        may_compact_in_bucket: false,
-        may_compact_tables: false,
         has_three_brokers: false,
         longest_retention: None,
         broker_defaults: [].into(),
-        has_new_defaults: false,
-        has_second_defaults: false,
-        has_third_defaults: false,
+        implied: [].into(),
         cluster: map(&[("log.retention.ms", "4"), ("log.segment.bytes", "2000000")]),
         broker: map(&[("log.retention.ms", "5")]),
     };
@@ -152,48 +148,35 @@ fn a_compacted_topic_of_an_upgraded_cluster_is_not_tiered() {
 #[test]
 fn a_topic_keeps_the_place_of_its_compaction() {
     const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
-    let store = |is_new, previous: Option<&Overrides>, wanted: &[(&str, &str)]| {
-        let dynamic = DynamicConfigs {
-            has_new_defaults: is_new,
-            may_compact_in_bucket: true,
-            ..DynamicConfigs::default()
-        };
-        TopicConfig::with_place_of_compaction(
-            previous,
-            &map(wanted),
-            &broker("").with_dynamic(&dynamic).0,
-            TopicKind::User,
-        )
+    let store = |previous: Option<&Overrides>, wanted: &[(&str, &str)]| {
+        TopicConfig::with_place_of_compaction(previous, &map(wanted), &broker(""), TopicKind::User)
     };
-    let new = store(true, None, &[COMPACT]);
-    let old = store(false, None, &[COMPACT]);
+    let in_bucket = store(None, &[COMPACT]);
+    // U-1: an older cluster has stored this.
+    let on_disks = map(&[COMPACT]);
+    let mark = (strandline_types::TIERED_COMPACTION, "true");
     for (stored, is_tiered) in [
-        (store(false, Some(&new), &[COMPACT]), true),
-        (store(true, Some(&old), &[COMPACT]), false),
+        (store(Some(&in_bucket), &[COMPACT]), true),
+        (on_disks.clone(), false),
+        (
+            store(Some(&on_disks), &[COMPACT, ("segment.ms", "60000")]),
+            false,
+        ),
         (
             store(
-                false,
-                Some(&old),
+                Some(&on_disks),
                 &[COMPACT, ("remote.storage.enable", "true")],
             ),
             true,
         ),
         (
             store(
-                true,
-                Some(&new),
+                Some(&in_bucket),
                 &[COMPACT, ("remote.storage.enable", "false")],
             ),
             false,
         ),
-        (
-            store(
-                false,
-                None,
-                &[COMPACT, (strandline_types::TIERED_COMPACTION, "true")],
-            ),
-            false,
-        ),
+        (store(Some(&on_disks), &[COMPACT, mark]), false),
     ] {
         for file in ["", "strandline.remote.storage.enable=false"] {
             let topic = TopicConfig::resolve(&stored, &broker(file), TopicKind::User).unwrap();
@@ -291,7 +274,7 @@ fn local_retention_stays_within_the_total() {
     );
     assert_eq!(
         local(&[("retention.ms", "-1"), ("retention.bytes", "7")]),
-        (-1, 7)
+        (3_600_000, 7)
     );
     assert_eq!(
         rejections("", &[("local.retention.ms", "604800001")]).len(),
@@ -524,20 +507,14 @@ proptest! {
 #[test]
 fn cheap_defaults_apply_where_the_user_has_set_nothing() {
     const CHEAP: &str = "strandline.tier.cheap.defaults.enable";
-    let hours = |file: &str, is_new, overrides: &[(&str, &str)]| {
-        let dynamic = DynamicConfigs {
-            has_new_defaults: is_new,
-            ..DynamicConfigs::default()
-        };
-        let (broker, _) = broker(file).with_dynamic(&dynamic);
-        let topic = TopicConfig::resolve(&map(overrides), &broker, TopicKind::User).unwrap();
+    let hours = |file: &str, overrides: &[(&str, &str)]| {
+        let topic = resolve(file, overrides);
         [topic.local_retention_ms, topic.strandline_tier_max_delay_ms].map(|ms| ms / 3_600_000)
     };
-    let opted_in = format!("{CHEAP}=true");
+    let opted_out = format!("{CHEAP}=false");
     let sweep_days = |file| broker(file).strandline.tier_sweep_interval_ms / 86_400_000;
-    assert_eq!([sweep_days(""), sweep_days(&opted_in)], [1, 7]);
-    assert_eq!(hours("", false, &[]), [168, 1]);
-    assert_eq!(hours(&opted_in, false, &[]), [1, 24]);
+    assert_eq!([sweep_days(""), sweep_days(&opted_out)], [7, 1]);
+    assert_eq!(hours(&opted_out, &[]), [168, 1]);
     for (file, expected) in [
         ("", [1, 24]),
         ("log.retention.hours=14", [1, 2]),
@@ -549,7 +526,7 @@ fn cheap_defaults_apply_where_the_user_has_set_nothing() {
         ("strandline.recovery.interval.ms=0", [1, 1]),
         ("strandline.recovery.untiered.enable=false", [1, 1]),
     ] {
-        assert_eq!(hours(file, true, &[]), expected, "{file}");
+        assert_eq!(hours(file, &[]), expected, "{file}");
     }
     for (own, expected) in [
         ((CHEAP, "false"), [168, 1]),
@@ -557,14 +534,12 @@ fn cheap_defaults_apply_where_the_user_has_set_nothing() {
         (("remote.storage.enable", "false"), [168, 1]),
         (("remote.log.copy.disable", "true"), [168, 1]),
     ] {
-        assert_eq!(hours("", true, &[own]), expected, "{own:?}");
+        assert_eq!(hours("", &[own]), expected, "{own:?}");
     }
-    let shown = described(&opted_in, &[], "local.retention.ms")
-        .value
-        .unwrap();
+    let shown = described("", &[], "local.retention.ms").value.unwrap();
     assert_eq!(shown, "3600000");
     let written_back = [("local.retention.ms", &*shown), ("retention.ms", "1000")];
-    assert_eq!(resolve(&opted_in, &written_back).local_retention_ms, 1000);
+    assert_eq!(resolve("", &written_back).local_retention_ms, 1000);
 }
 
 // H-12
@@ -574,7 +549,7 @@ fn a_default_removes_only_what_all_brokers_allow() {
         ("log.cleanup.policy", "delete"),
         ("log.cleaner.min.compaction.lag.ms", "500"),
         ("log.cleaner.max.compaction.lag.ms", "100"),
-        ("strandline.undo.window.ms", "7"),
+        ("strandline.undo.window.ms", "90000000"),
     ];
     let dynamic = DynamicConfigs {
         broker_defaults: others
@@ -591,7 +566,7 @@ fn a_default_removes_only_what_all_brokers_allow() {
         (500, 500)
     );
     assert!(!topic.cleanup_policy.compact && topic.cleanup_policy.delete);
-    assert_eq!(broker.undo_window_ms(), 7);
+    assert_eq!(broker.undo_window_ms(), 90_000_000);
     let own = map(&[("min.compaction.lag.ms", "1")]);
     assert_eq!(
         TopicConfig::resolve(&own, &broker, TopicKind::User)

@@ -18,7 +18,6 @@ pub(crate) struct Policy {
 /// What a broker's own settings do not say.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Cluster {
-    pub(crate) is_new: bool,
     /// Whether all open and all registered listeners are on loopback.
     pub(crate) is_on_loopback: bool,
     /// Whether any broker has registered a SASL listener.
@@ -29,9 +28,10 @@ pub(crate) struct Cluster {
 pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, String> {
     let ours = &config.strandline;
     let exposure = exposure(config, cluster);
-    let is_old = (!cluster.is_new).then_some("an earlier version created this cluster");
+    let not_automatic =
+        (!ours.console_auto_enable).then_some("strandline.console.auto.enable is false");
     let why_off = match ours.console_enable {
-        None => exposure.or(is_old),
+        None => exposure.or(not_automatic),
         Some(false) => Some("strandline.console.enable is false"),
         Some(true) => None,
     };
@@ -169,8 +169,7 @@ mod tests {
 
     use super::*;
 
-    const NEW: Cluster = Cluster {
-        is_new: true,
+    const LOCAL: Cluster = Cluster {
         is_on_loopback: true,
         has_sasl: false,
     };
@@ -188,26 +187,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_new_local_cluster_without_logins_has_it_by_default() {
-        assert_eq!(policy("", NEW), Ok(Policy::default()));
+    fn only_a_local_cluster_without_logins_has_it_by_default() {
+        assert_eq!(policy("", LOCAL), Ok(Policy::default()));
+        let chosen = format!("{ON} strandline.console.auto.enable=false");
+        assert_eq!(policy(&chosen, LOCAL), Ok(Policy::default()));
         for cluster in [
             Cluster {
-                is_new: false,
-                ..NEW
-            },
-            Cluster {
                 is_on_loopback: false,
-                ..NEW
+                ..LOCAL
             },
             Cluster {
                 has_sasl: true,
-                ..NEW
+                ..LOCAL
             },
         ] {
             assert!(policy("", cluster).unwrap_err().contains(ON));
         }
         for settings in [
             "strandline.console.enable=false",
+            "strandline.console.auto.enable=false",
             "strandline.http.listener=0.0.0.0:1",
             "listeners=PLAINTEXT://:1",
             "advertised.listeners=PLAINTEXT://kafka.example:1",
@@ -218,7 +216,7 @@ mod tests {
             MUTUAL,
         ] {
             assert!(
-                policy(settings, NEW).unwrap_err().contains(ON),
+                policy(settings, LOCAL).unwrap_err().contains(ON),
                 "{settings}"
             );
         }
@@ -226,7 +224,7 @@ mod tests {
 
     #[test]
     fn enabling_it_bypasses_no_login() {
-        let on = |settings: &str| policy(&format!("{ON} {settings}"), NEW);
+        let on = |settings: &str| policy(&format!("{ON} {settings}"), LOCAL);
         let sasl = on(SASL).unwrap();
         assert!(sasl.is_read_only && sasl.sasl_listener.is_some());
         assert!(on("strandline.http.token=t").is_err() && on(MUTUAL).is_err());

@@ -215,7 +215,7 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
             BrokerState::Silent => add(
                 Warning,
                 format!("Broker {id} does not report."),
-                "Check its process and its network. If it runs an earlier version, finish the upgrade.",
+                "Check its process and its network.",
             ),
             BrokerState::Up | BrokerState::Cordoned => {}
         }
@@ -413,7 +413,7 @@ fn of_late_topics(late: &Affected) -> Option<Finding> {
         1 => "1 topic receives records that are already past its retention.".to_owned(),
         count => format!("{count} topics receive records that are already past their retention."),
     };
-    let action = "Raise retention.ms now to keep these records. They can expire after the undo window, or at once in an upgraded cluster. If their timestamps are wrong, correct the producer.";
+    let action = "Raise retention.ms now to keep these records. They can expire after the undo window. If their timestamps are wrong, correct the producer.";
     Some(Finding {
         topics: late.topics.clone(),
         ..finding(Warning, summary, action)

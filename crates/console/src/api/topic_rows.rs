@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use strandline_hosting::topic_config;
-use strandline_metadata::{HISTORY_LEVEL, Image, METADATA_VERSION, PartitionImage, TopicImage};
+use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_types::AclOperation::{Describe, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId};
 
@@ -212,9 +212,7 @@ pub(super) fn undo_window_ms(call: &Call, topic: &TopicImage) -> i64 {
     let own = topic_config(&call.image, topic.name(), &broker);
     let is_in_bucket = own.remote_storage_enable && !own.remote_log_copy_disable
         || own.cleanup_policy.compact && broker.strandline.recovery_interval_ms > 0;
-    let can_keep = call.image.bucket().is_some()
-        && call.image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
-    if is_in_bucket && can_keep && !topic.name().is_internal() {
+    if is_in_bucket && call.image.bucket().is_some() && !topic.name().is_internal() {
         broker.undo_window_ms()
     } else {
         0

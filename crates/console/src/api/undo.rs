@@ -1,8 +1,8 @@
 //! Lists and undoes deletions and lowered retentions, with the requests of `strandline undelete`.
 
 use axum::response::Response;
-use strandline_client::{Client, To};
-use strandline_node::call::adapter::Command;
+use strandline_client::{RequestMode, To, calls};
+use strandline_metadata::METADATA_VERSION;
 use strandline_node::call::commands::{ListUndo, Undelete, Undo};
 use strandline_node::history_messages::{Cause, Undoable};
 
@@ -95,8 +95,8 @@ async fn entries(call: &Call) -> Result<Vec<Undoable>> {
 
 async fn send<C>(call: &Call, command: C) -> Result<C::Reply>
 where
-    C: strandline_node::call::Call<Form = Command>,
+    C: strandline_node::call::Call,
 {
-    let response = call.client.send(To::Any, &command.request()).await?;
-    Ok(C::reply(response)?)
+    let level = call.image.features().level(METADATA_VERSION);
+    Ok(calls::send(&call.client, To::Any, &command, RequestMode::Plain, level).await??)
 }

@@ -43,7 +43,6 @@ impl strandline_client::Client for Client {
     ) -> Result<R::Response> {
         let (api, range) = versions::usable(R::KEY, mode)?;
         let metadata = &self.node.metadata;
-        // The coordinator may be too old for the request.
         if api.api == Api::ShareGroupDescribe && require_share_groups(&metadata.image()).is_err() {
             return Err(Error::Unsupported(api.name));
         }

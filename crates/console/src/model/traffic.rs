@@ -26,7 +26,6 @@ pub(crate) struct Traffic {
     pub(crate) brokers: Vec<BrokerTraffic>,
     /// The current rates of the 10 topics with the most bytes. Idle topics are left out.
     pub(crate) busiest_topics: Vec<TopicTraffic>,
-    /// Its silent brokers include those of release 0.5.0 or older.
     pub(crate) freshness: Freshness,
 }
 

@@ -172,9 +172,7 @@ pub(super) fn omitted(tier: &RemoteTier) -> Vec<String> {
 pub(super) fn sum<'a>(reports: impl Iterator<Item = &'a Usage>, prices: &Prices) -> Bill {
     let mut items = Items::default();
     let mut advice = BTreeMap::<&str, Advice>::new();
-    let mut may_advise = true;
     for usage in reports {
-        may_advise &= usage.bill.knows_cloud;
         items.add(&usage.bill.items);
         items.requests += usage.shared_fees;
         for (_, topic) in &usage.topics {
@@ -193,7 +191,7 @@ pub(super) fn sum<'a>(reports: impl Iterator<Item = &'a Usage>, prices: &Prices)
         .max_by(|a, b| a.saving.total_cmp(&b.saving));
     Bill {
         total: items.total(),
-        advice: best.filter(|advice| may_advise && advice.saving >= MIN_SAVING),
+        advice: best.filter(|advice| advice.saving >= MIN_SAVING),
         omitted: Vec::new(),
         items,
     }
@@ -265,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn the_losses_and_the_old_prices_of_other_brokers_prevent_an_advice() {
+    fn the_losses_of_other_brokers_prevent_an_advice() {
         let usage = |bucket_saving| {
             let choices = Choices {
                 compression_saving: None,
@@ -287,10 +285,8 @@ mod tests {
         };
         let reports = [10.0, -6.0, -6.0].map(usage);
         assert_eq!(sum(reports.iter(), &Prices::default()).advice, None);
-        let mut reports = [10.0, 10.0].map(usage);
+        let reports = [10.0, 10.0].map(usage);
         assert!(sum(reports.iter(), &Prices::default()).advice.is_some());
-        reports[0].bill.knows_cloud = false;
-        assert_eq!(sum(reports.iter(), &Prices::default()).advice, None);
     }
 
     #[test]

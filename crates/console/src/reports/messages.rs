@@ -20,7 +20,7 @@ pub(crate) enum Question {
     Status,
     /// [`Usage`], of one topic or of all.
     Usage(Option<TopicId>),
-    /// [`Reading`]. Release 0.5.0 refuses this question.
+    /// [`Reading`].
     Traffic,
     /// `Vec<GroupLag>`.
     Groups,
@@ -58,22 +58,15 @@ pub(crate) struct Status {
     pub(crate) partitions_to_restore: usize,
     pub(crate) logs_set_aside: u64,
     pub(crate) are_dead_letters_failing: bool,
-    #[serde(default)]
     pub(crate) has_refused_tls_files: bool,
-    #[serde(default)]
     pub(crate) damaged_on_disk: usize,
-    #[serde(default)]
     pub(crate) damaged_in_bucket: usize,
     /// The start of the scrub's last full pass.
-    #[serde(default)]
     pub(crate) scrubbed_ms: Option<i64>,
-    #[serde(default)]
     pub(crate) import_lag_ms: i64,
     /// The topics that receive records which are past their retention.
-    #[serde(default)]
     pub(crate) late_topics: Vec<String>,
     /// The listeners that serve clients from public addresses without a login.
-    #[serde(default)]
     pub(crate) exposed_listeners: Vec<String>,
     /// What a rebuild would lose of the led partitions, because the cuts leave it out.
     #[serde(default)]
@@ -113,7 +106,6 @@ pub(crate) struct Usage {
     /// Each with all bytes of its client, including those of earlier replays.
     pub(crate) replays: Vec<(Replay, u64)>,
     /// Only for a question about all topics.
-    #[serde(default)]
     pub(crate) bill: BillPart,
 }
 
@@ -122,8 +114,7 @@ pub(crate) struct Usage {
 pub(crate) struct BillPart {
     pub(crate) items: Items,
     pub(crate) advice: Vec<Advice>,
-    /// Release 0.5.0 has S3's prices in each cloud, and ignores the bucket's settings.
-    #[serde(default)]
+    /// Always true. The console of release 0.6.0 gives no advice without it.
     pub(crate) knows_cloud: bool,
 }
 

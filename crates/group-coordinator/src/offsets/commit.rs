@@ -9,7 +9,7 @@ use crate::error::GroupError;
 use crate::group::{Group, Protocol};
 use crate::offsets::expire::first_commit_ms;
 use crate::query::{FetchedOffset, GroupState};
-use crate::records::{CommittedOffset, OffsetFormat, RecordKey};
+use crate::records::{CommittedOffset, RecordKey};
 use crate::reply::{OffsetCommitReply, PartitionErrors};
 use crate::request::{OffsetCommitRequest, OffsetCommitTopic, TxnOffsetCommitRequest};
 use strandline_coordinator::CoordinatorRecord;
@@ -150,7 +150,6 @@ pub(crate) fn plan(
     now_ms: i64,
 ) -> CommitPlan {
     let expire_timestamp_ms = retention_time_ms.map(|ms| now_ms.saturating_add(ms));
-    let format = cluster.offset_format();
     let first_commit_ms = first_commit_ms(group, now_ms);
     let mut plan = CommitPlan {
         records: Vec::new(),
@@ -180,7 +179,7 @@ pub(crate) fn plan(
             let error = if offset.metadata.len() > config.offset_metadata_max_bytes {
                 Some(GroupError::OffsetMetadataTooLarge)
             } else {
-                match record(group_id, &topic.name, index, &offset, format) {
+                match record(group_id, &topic.name, index, &offset) {
                     Ok(record) => {
                         plan.records.push(record);
                         plan.offsets.push((topic.name.clone(), index, offset));
@@ -207,11 +206,10 @@ pub(crate) fn record(
     topic: &str,
     partition: i32,
     offset: &CommittedOffset,
-    format: OffsetFormat,
 ) -> Result<CoordinatorRecord, RecordError> {
     let key = RecordKey::encode_offset(group_id, topic, partition)?;
     Ok(CoordinatorRecord {
         key,
-        value: Some(offset.encode(format)?),
+        value: Some(offset.encode()?),
     })
 }

@@ -240,20 +240,13 @@ impl Growth {
         groups: &mut Groups,
         context: &Context<'_>,
     ) -> Result<Vec<CoordinatorRecord>, RecordError> {
-        let format = context.cluster.offset_format();
         let at = context.staged.next_token();
         let mut records = Vec::new();
         for key in &keys.starts {
             if let Some(group) = groups.get_mut(&key.group)
                 && let Some(start) = key.start_in(group).cloned()
             {
-                records.push(record(
-                    &key.group,
-                    &key.topic,
-                    key.partition,
-                    &start,
-                    format,
-                )?);
+                records.push(record(&key.group, &key.topic, key.partition, &start)?);
                 (group.offsets).load(&key.topic, key.partition, at, Some(start));
             }
         }

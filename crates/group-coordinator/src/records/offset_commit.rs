@@ -1,7 +1,8 @@
 //! The record value that stores a committed offset.
 //!
-//! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue and writes the one that
-//! [`OffsetFormat`] selects. See [`CommittedOffset::encode`] for the exceptions.
+//! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue and writes version 1 or 3.
+//! The topic id and our own fields follow the value as tagged fields. Programs for Kafka 3 that read
+//! `__consumer_offsets`, such as Burrow, reject version 4, and ignore further bytes.
 //!
 //! Rules: G-53, G-54, G-61, G-63, G-65.
 
@@ -17,17 +18,6 @@ const TOPIC_ID_TAG: u32 = 0;
 const REWIND_TAG: u32 = 10_000;
 const FIRST_COMMIT_TAG: u32 = 10_001;
 const START_TAG: u32 = 10_002;
-
-/// How a value stores the topic id and our own fields.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OffsetFormat {
-    /// As tagged fields of version 4, which every release reads.
-    Version4,
-    /// As the same tagged fields after a value of version 1 or 3. Programs for Kafka 3 that read
-    /// `__consumer_offsets`, such as Burrow, reject version 4, and ignore further bytes.
-    /// So does release 0.5.0, which would lose these fields.
-    TrailingTags,
-}
 
 /// A committed offset as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,17 +44,15 @@ pub struct CommittedOffset {
 }
 
 impl CommittedOffset {
-    /// Encodes the value in `format`, or as plain version 3 if there is no topic id. As in Kafka, an
-    /// explicit expiry needs version 1, which has no leader epoch, and only trailing tags.
-    pub fn encode(&self, format: OffsetFormat) -> Result<Bytes, RecordError> {
+    /// Encodes the value as version 3, with tags if there is a topic id. As in Kafka, an explicit
+    /// expiry needs version 1, which has no leader epoch.
+    pub fn encode(&self) -> Result<Bytes, RecordError> {
         let mut writer = Writer::default();
-        let version = match (self.expire_timestamp_ms, self.topic_id, format) {
-            (Some(_), _, _) => 1,
-            (None, None, _) | (None, _, OffsetFormat::TrailingTags) => 3,
-            (None, Some(_), OffsetFormat::Version4) => 4,
+        let version = match self.expire_timestamp_ms {
+            Some(_) => 1,
+            None => 3,
         };
         writer.i16(version);
-        writer.set_flexible(version >= 4);
         writer.i64(self.offset);
         if self.expire_timestamp_ms.is_none() {
             writer.i32(self.leader_epoch);
@@ -74,8 +62,7 @@ impl CommittedOffset {
         if let Some(expire_timestamp_ms) = self.expire_timestamp_ms {
             writer.i64(expire_timestamp_ms);
         }
-        let has_tags = version == 4 || format == OffsetFormat::TrailingTags;
-        if let Some(topic_id) = self.topic_id.filter(|_| has_tags) {
+        if let Some(topic_id) = self.topic_id {
             writer.set_flexible(true);
             let stamp = self.seen_rewind.to_be_bytes();
             let first_commit = self.first_commit_ms.map(i64::to_be_bytes);
@@ -148,7 +135,6 @@ impl CommittedOffset {
 
 #[cfg(test)]
 mod tests {
-    use super::OffsetFormat::{TrailingTags, Version4};
     use super::*;
 
     fn sample() -> CommittedOffset {
@@ -180,7 +166,7 @@ mod tests {
             COMMITTED_AT,
         ]
         .concat();
-        assert_eq!(sample().encode(Version4).unwrap().as_ref(), golden);
+        assert_eq!(sample().encode().unwrap().as_ref(), golden);
         assert_eq!(CommittedOffset::decode(&golden), Ok(sample()));
     }
 
@@ -192,7 +178,7 @@ mod tests {
             expire_timestamp_ms: Some(2_000),
             ..sample()
         };
-        assert_eq!(value.encode(Version4).unwrap().as_ref(), golden);
+        assert_eq!(value.encode().unwrap().as_ref(), golden);
         let read = CommittedOffset {
             leader_epoch: -1,
             ..value
@@ -231,7 +217,6 @@ mod tests {
             topic_id: Some(TopicId(Uuid::from_bytes([7; 16]))),
             ..sample()
         };
-        assert_eq!(with_id.encode(Version4).unwrap().as_ref(), tagged);
         assert_eq!(CommittedOffset::decode(&tagged), Ok(with_id.clone()));
         let stamped = [
             &v4[..],
@@ -245,7 +230,6 @@ mod tests {
             seen_rewind: 1_000,
             ..with_id
         };
-        assert_eq!(with_stamp.encode(Version4).unwrap().as_ref(), stamped);
         assert_eq!(CommittedOffset::decode(&stamped), Ok(with_stamp));
         let untagged = [&v4[..], b"\x00"].concat();
         assert_eq!(CommittedOffset::decode(&untagged), Ok(sample()));
@@ -257,8 +241,7 @@ mod tests {
 
     #[test]
     fn tags_follow_an_unchanged_value_of_version_3() {
-        let plain = sample().encode(TrailingTags).unwrap();
-        assert_eq!(plain, sample().encode(Version4).unwrap());
+        let plain = sample().encode().unwrap();
         let value = CommittedOffset {
             topic_id: Some(TopicId(Uuid::from_bytes([7; 16]))),
             seen_rewind: 1_000,
@@ -272,7 +255,7 @@ mod tests {
             COMMITTED_AT,
         ]
         .concat();
-        assert_eq!(value.encode(TrailingTags).unwrap().as_ref(), golden);
+        assert_eq!(value.encode().unwrap().as_ref(), golden);
         assert_eq!(CommittedOffset::decode(&golden), Ok(value));
         for len in plain.len() + 1..golden.len() {
             let truncated = CommittedOffset::decode(&golden[..len]);
@@ -283,7 +266,7 @@ mod tests {
     // G-63, G-65
     #[test]
     fn the_first_commit_and_a_start_are_tags() {
-        let plain = sample().encode(TrailingTags).unwrap();
+        let plain = sample().encode().unwrap();
         let value = CommittedOffset {
             topic_id: Some(TopicId(Uuid::from_bytes([7; 16]))),
             first_commit_ms: Some(1_000),
@@ -299,7 +282,7 @@ mod tests {
             b"\x92\x4e\x00",
         ]
         .concat();
-        assert_eq!(value.encode(TrailingTags).unwrap().as_ref(), golden);
+        assert_eq!(value.encode().unwrap().as_ref(), golden);
         assert_eq!(CommittedOffset::decode(&golden), Ok(value));
     }
 
@@ -313,15 +296,14 @@ mod tests {
             ..sample()
         };
         let plain = [b"\x00\x01", OFFSET, b"\x00\x02me", COMMITTED_AT, EXPIRES_AT].concat();
-        assert_eq!(value.encode(Version4).unwrap().as_ref(), plain);
         let golden = [&plain[..], b"\x01\x00\x10", &[7; 16]].concat();
-        assert_eq!(value.encode(TrailingTags).unwrap().as_ref(), golden);
+        assert_eq!(value.encode().unwrap().as_ref(), golden);
         assert_eq!(CommittedOffset::decode(&golden), Ok(value));
     }
 
     #[test]
     fn every_truncation_is_an_error() {
-        let bytes = sample().encode(Version4).unwrap();
+        let bytes = sample().encode().unwrap();
         for len in 0..bytes.len() {
             assert!(
                 CommittedOffset::decode(&bytes[..len]).is_err(),

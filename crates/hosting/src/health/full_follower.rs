@@ -5,7 +5,7 @@
 
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::health::survey::{Answer, AskError, Question};
+use crate::health::survey::{Answer, NoAnswer, Question};
 use crate::partition::Partition;
 use crate::replication::follower::{Follower, FollowerPosition};
 use crate::replication::leader::Leader;
@@ -15,7 +15,7 @@ use crate::replication::leader::Leader;
 ///
 /// # Errors
 /// Fails if the leader gives no answer.
-pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPosition>, AskError> {
+pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPosition>, NoAnswer> {
     let log = &partition.log;
     let followed = Follower::of(partition).leader_to_follow();
     let Some((leader, leader_epoch)) = followed else {

@@ -1,32 +1,36 @@
 //! Keeps a fault on for a while after its end, so that leaderships do not move back and forth.
 
-/// How long the first fault stays on after its end, in ms. Each relapse doubles this.
-const FIRST_HOLD_MS: i64 = 5_000;
-const MAX_HOLD_MS: i64 = 60_000;
+use std::time::Duration;
+
+use strandline_types::BackoffOptions;
+
+/// How long a fault stays on after its end. Each relapse doubles this.
+const HOLD: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_secs(5), Duration::from_secs(60));
 /// A fault is a relapse if it begins this soon after the last one was released, in ms.
 const RELAPSE_MS: i64 = 60_000;
 
 /// One kind of fault. All times are monotonic.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Hysteresis {
-    /// When the fault is released, and the hold that this includes.
-    until: Option<(i64, i64)>,
+    /// When the fault is released.
+    until_ms: Option<i64>,
+    /// The first fault and its relapses.
+    faults: u32,
 }
 
 impl Hysteresis {
     /// Records whether the fault is present now. Returns whether it is on.
     pub(super) fn observe(&mut self, is_present: bool, now_ms: i64) -> bool {
         if is_present {
-            let hold_ms = match self.until {
-                Some((until_ms, hold_ms)) if now_ms < until_ms => hold_ms,
-                Some((until_ms, hold_ms)) if now_ms < until_ms + RELAPSE_MS => {
-                    MAX_HOLD_MS.min(2 * hold_ms)
-                }
-                _ => FIRST_HOLD_MS,
+            self.faults = match self.until_ms {
+                Some(until_ms) if now_ms < until_ms => self.faults,
+                Some(until_ms) if now_ms < until_ms + RELAPSE_MS => self.faults.saturating_add(1),
+                _ => 1,
             };
-            self.until = Some((now_ms + hold_ms, hold_ms));
+            self.until_ms = Some(now_ms + HOLD.delay_ms(self.faults));
         }
-        self.until.is_some_and(|(until_ms, _)| now_ms < until_ms)
+        self.until_ms.is_some_and(|until_ms| now_ms < until_ms)
     }
 }
 

@@ -11,7 +11,7 @@ use strandline_types::BrokerId;
 
 use crate::health::hysteresis::Hysteresis;
 use crate::health::state::Verdict;
-use crate::health::survey::{Answer, AskError, PeerBrokers, Question};
+use crate::health::survey::{Answer, NoAnswer, PeerBrokers, Question};
 use crate::host::Host;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -78,9 +78,7 @@ async fn none_calls_back(
 /// Returns `false` if a call to the broker fails.
 pub(super) async fn reaches(host: &Host, broker: BrokerId) -> bool {
     match host.replicas.broker_context().health.peer_brokers.get() {
-        Some(peer_brokers) => {
-            peer_brokers.ask(broker, Question::Ping).await != Err(AskError::Silent)
-        }
+        Some(peer_brokers) => peer_brokers.ask(broker, Question::Ping).await != Err(NoAnswer),
         None => true,
     }
 }

@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
-use strandline_metadata::{BrokerHealth, RequestError};
-use strandline_telemetry::Throttle;
+use strandline_metadata::BrokerHealth;
 
 use crate::health::disks;
 use crate::health::state::Verdict;
@@ -17,7 +16,6 @@ use crate::host::Host;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A report is repeated after this time, because the controller may have changed.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
-const REPEATED_LINE_INTERVAL_MS: i64 = 600_000;
 
 /// Reports until cancelled.
 pub(super) async fn run(host: &Host, peer_brokers: &dyn PeerBrokers) {
@@ -27,7 +25,6 @@ pub(super) async fn run(host: &Host, peer_brokers: &dyn PeerBrokers) {
     let mut verdicts = host.replicas.broker_context().health.verdict.subscribe();
     let mut is_disk_confirmed = false;
     let mut logged = Vec::new();
-    let refusals = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     loop {
         let next_check = host.clock.next_tick(CHECK_INTERVAL);
         let _ = host.clock.timeout_at(next_check, verdicts.changed()).await;
@@ -41,11 +38,6 @@ pub(super) async fn run(host: &Host, peer_brokers: &dyn PeerBrokers) {
         }
         let reported = host.controller.report_health(health);
         match host.clock.timeout(REPORT_TIMEOUT, reported).await {
-            Ok(Err(error @ RequestError::MetadataVersionTooLow { .. })) => {
-                if refusals.pass(host.clock.monotonic_ms()).is_some() {
-                    tracing::warn!(%error, "this unhealthy broker keeps its partitions: finish the upgrade with `strandline features upgrade`, or stop the broker");
-                }
-            }
             Ok(Ok(())) => {}
             other => tracing::debug!(?other, "cannot report this broker's health yet"),
         }

@@ -10,7 +10,7 @@ use strandline_partition::work::Store;
 use strandline_types::BrokerId;
 use tokio::sync::watch;
 
-use crate::health::survey::{Answer, AskError, PeerBrokers};
+use crate::health::survey::{Answer, NoAnswer, PeerBrokers};
 
 /// The broker checks on a delayed image four times a second.
 const STUCK_IMAGE_CHECKS: u32 = 12;
@@ -61,7 +61,7 @@ pub(crate) struct HealthState {
     /// Why the last failed test of the store failed.
     pub(crate) store_error: Mutex<String>,
     /// The other brokers' latest answers about the store. Empty unless this broker needs them.
-    pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, AskError>>>,
+    pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, NoAnswer>>>,
     /// How many checks have found the current image still waiting for a disk.
     pub(crate) delayed_images: AtomicU32,
     /// Whether the ISRs must stay, because this broker may be the cause of its followers' silence.
@@ -90,8 +90,8 @@ impl HealthState {
                 has_bucket,
                 has_room,
             })) => has_bucket && (has_room || store == Store::Down),
-            Some(Ok(_) | Err(AskError::Unsupported)) => false,
-            Some(Err(AskError::Silent)) | None => true,
+            Some(Ok(_)) => false,
+            Some(Err(NoAnswer)) | None => true,
         }
     }
 }
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn only_an_answer_rules_out_an_upload_by_another_broker() {
-        let may_upload = |store, answer: Option<Result<Answer, AskError>>| {
+        let may_upload = |store, answer: Option<Result<Answer, NoAnswer>>| {
             let state = HealthState::default();
             state
                 .store_answers
@@ -117,11 +117,10 @@ mod tests {
             }))
         };
         assert!(may_upload(Store::Down, None));
-        assert!(may_upload(Store::Down, Some(Err(AskError::Silent))));
+        assert!(may_upload(Store::Down, Some(Err(NoAnswer))));
         assert!(may_upload(Store::Down, says(true, false)));
         assert!(may_upload(Store::Up, says(true, true)));
         assert!(!may_upload(Store::Up, says(true, false)));
         assert!(!may_upload(Store::Down, says(false, true)));
-        assert!(!may_upload(Store::Down, Some(Err(AskError::Unsupported))));
     }
 }

@@ -103,19 +103,14 @@ pub enum Answer {
     Chains(Vec<Option<(u32, Offset, Offset, u64)>>),
 }
 
-/// Why a broker gave no answer.
+/// A broker has not answered in time, or has refused the question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AskError {
-    /// Its version does not know the question.
-    Unsupported,
-    /// It did not respond in time.
-    Silent,
-}
+pub struct NoAnswer;
 
 /// The other nodes of the cluster.
 pub trait PeerBrokers: Send + Sync + fmt::Debug {
     /// Asks one broker.
-    fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, AskError>>;
+    fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, NoAnswer>>;
 
     /// Returns `true` if the broker has sent no request for longer than a follower would.
     fn is_silent(&self, broker: BrokerId) -> bool;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_env::{Backoff, BackoffOptions};
 use strandline_metadata::Metadata;
 use strandline_recovery::Catalogue;
 use strandline_tiering::RemoteTier;
@@ -11,7 +12,8 @@ use crate::host::Host;
 use crate::tiering::snapshot;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-const RETRY_DELAY: Duration = Duration::from_millis(500);
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_millis(500), CHECK_INTERVAL);
 
 /// Where the time comes from.
 #[derive(Debug)]
@@ -50,7 +52,7 @@ impl Source {
 pub(super) async fn run(host: &Host, source: Option<Source>) {
     let Some(source) = source else { return };
     let second = &host.replicas.broker_context().second_clock;
-    let mut retry_delay = RETRY_DELAY;
+    let mut backoff = Backoff::new(BACKOFF);
     loop {
         let mut pause = CHECK_INTERVAL;
         if second.is_due(snapshot::now(&host.clock)) {
@@ -63,10 +65,7 @@ pub(super) async fn run(host: &Host, source: Option<Source>) {
                         );
                     }
                 }
-                None => {
-                    pause = retry_delay;
-                    retry_delay = (retry_delay * 2).min(CHECK_INTERVAL);
-                }
+                None => pause = backoff.next_delay(),
             }
         }
         host.clock.tick(pause).await;

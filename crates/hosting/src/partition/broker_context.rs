@@ -45,8 +45,8 @@ pub(crate) struct BrokerContext {
     pub(crate) budget: Mutex<Budget>,
     pub(crate) second_clock: SecondClock,
     pub(crate) unsettled_replicas: UnsettledReplicas,
-    /// The rewinds, if the feature level has them. Take no other lock while holding this one.
-    pub(crate) rewind_history: Mutex<Option<RewindHistory>>,
+    /// The rewinds in the applied image. Take no other lock while holding this one.
+    pub(crate) rewind_history: Mutex<RewindHistory>,
     pub(crate) health: HealthState,
     pub(crate) suspected_damage: SuspectedDamage,
     pub(crate) copies: Copies,

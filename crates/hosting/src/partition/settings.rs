@@ -77,7 +77,7 @@ impl TopicSettings {
             gives_up_bucket: TopicConfig::gives_up_bucket(overrides),
             compacts_in_bucket: TopicConfig::compacts_in_bucket(overrides),
             hold,
-            arrival_window_ms: broker.arrival_window_ms(),
+            arrival_window_ms: broker.undo_window_ms(),
             producer_id_expiration_ms: live.producer_id_expiration_ms(),
         })
     }

@@ -13,7 +13,7 @@ use strandline_partition::repair::{Evidence, Remedy};
 use strandline_tiering::AcceptedLoss;
 use strandline_types::Offset;
 
-use crate::health::survey::{Answer, AskError, Question};
+use crate::health::survey::{Answer, NoAnswer, Question};
 use crate::partition::Partition;
 use crate::repair::in_bucket::{self, Refilled};
 use crate::replication::damage;
@@ -279,18 +279,16 @@ impl Search<'_> {
             };
             let answer = match peer_brokers.filter(|_| partition.broker_context.is_alive(*id)) {
                 Some(peer_brokers) => peer_brokers.ask(*id, question).await,
-                None => Err(AskError::Silent),
+                None => Err(NoAnswer),
             };
             let fit = match answer {
                 Ok(Answer::Batches(copy)) => {
                     in_bucket::fit(io, corrupt, copy.and_then(in_bucket::parse)).await
                 }
-                Ok(Answer::Reached(_)) | Err(AskError::Silent) => {
+                Ok(_) | Err(NoAnswer) => {
                     evidence.is_incomplete = true;
                     None
                 }
-                // An older broker can only give its whole log.
-                Ok(_) | Err(AskError::Unsupported) => Some(Fit::Rewritten),
             };
             match fit {
                 Some(fit @ (Fit::Exact(_) | Fit::Same)) => return Some((fit, "another replica")),

@@ -8,7 +8,7 @@ use strandline_env::Pool;
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_tiering::TieringError;
 
-use crate::health::survey::{AskError, Question};
+use crate::health::survey::{NoAnswer, Question};
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::partition::suspected_damage::PartitionDamage;
@@ -191,7 +191,7 @@ async fn tell_leader(partition: &Partition) -> bool {
             partition: key,
             key: object.clone(),
         };
-        if peer_brokers.ask(leader, question).await == Err(AskError::Silent) {
+        if peer_brokers.ask(leader, question).await == Err(NoAnswer) {
             return false;
         }
         broker_context.suspected_damage.add_object(

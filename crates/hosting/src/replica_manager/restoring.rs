@@ -285,9 +285,7 @@ impl ReplicaManager {
         let unclean = image.unclean_epoch();
         let has_rewound = || {
             let rewind_history = self.broker_context.rewind_history.lock();
-            let last = rewind_history
-                .as_ref()
-                .and_then(|history| history.last_rewind(id, index));
+            let last = rewind_history.last_rewind(id, index);
             last.is_some_and(|rewind| {
                 rewind.report.is_some() && Some(rewind.leader_epoch) >= unclean
             })
@@ -295,14 +293,14 @@ impl ReplicaManager {
         local.and_then(|log| log.epochs().latest()) < unclean && (local.is_none() || !has_rewound())
     }
 
-    /// Returns `true` if a starting leader may lack committed records, and can record a rewind (H-10).
+    /// Returns `true` if a starting leader may lack committed records, so that it must record a rewind (H-10).
     fn must_rewind(&self, key: (TopicId, i32), image: &PartitionImage) -> bool {
-        let last = match &*self.broker_context.rewind_history.lock() {
-            Some(rewind_history) => rewind_history
-                .last_rewind(key.0, key.1)
-                .map(|rewind| (rewind.leader_epoch, rewind.report.is_some())),
-            None => return false,
-        };
+        let last = self
+            .broker_context
+            .rewind_history
+            .lock()
+            .last_rewind(key.0, key.1)
+            .map(|rewind| (rewind.leader_epoch, rewind.report.is_some()));
         let unsettled_replicas = &self.broker_context.unsettled_replicas;
         // With other replicas, an unsettled one leads only after an unclean election.
         let is_unsettled = image.replicas.len() < 2 && unsettled_replicas.contains(key)

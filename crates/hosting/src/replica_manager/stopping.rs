@@ -116,8 +116,11 @@ impl ReplicaManager {
         let matched_in = matched
             .map(|matched| matched.leader_epoch)
             .max(log.epochs().history().latest_before(end));
-        let rewound_in = (self.broker_context.rewind_history.lock().as_ref())
-            .and_then(|history| history.last_rewind(log.topic_id(), log.partition().partition))
+        let rewound_in = self
+            .broker_context
+            .rewind_history
+            .lock()
+            .last_rewind(log.topic_id(), log.partition().partition)
             .map(|rewind| rewind.leader_epoch);
         log.local_log_start_offset() < end && matched_in < rewound_in.max(image.unclean_epoch())
     }

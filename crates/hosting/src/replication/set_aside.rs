@@ -27,8 +27,7 @@ fn has_missed_rewind(partition: &Partition) -> bool {
     let epoch = log.epochs().history().latest_before(log.log_end_offset());
     let rewind_history = partition.broker_context.rewind_history.lock();
     rewind_history
-        .as_ref()
-        .and_then(|history| history.last_rewind(id, index))
+        .last_rewind(id, index)
         .is_some_and(|rewind| Some(rewind.leader_epoch) > epoch)
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicI64;
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_lake::{Catalog, Lake};
-use strandline_metadata::{METADATA_VERSION, Metadata};
+use strandline_metadata::Metadata;
 use strandline_partition::work::Key;
 use strandline_tiering::TopicLabel;
 use strandline_types::{Allowance, Rate, TopicId};
@@ -78,11 +78,6 @@ impl Shared {
             .iter()
             .flat_map(|(id, topic)| topic.partitions.iter().map(|index| (*id, *index)));
         all.collect()
-    }
-
-    /// Returns the feature level, which decides the tables' format.
-    pub(super) fn level(&self) -> i16 {
-        self.metadata.image().features().level(METADATA_VERSION)
     }
 
     /// Counts converted history, and returns the bytes that a step may convert now.

@@ -7,12 +7,11 @@ use strandline_env::Pool;
 use strandline_lake::{
     Aborted, Decoding, IcebergSettings, LakeError, TableSettings, Transactions, ValueFormat,
 };
-use strandline_metadata::{HEARTBEAT_LEVEL, HISTORY_LEVEL, REWIND_LEVEL};
 use strandline_types::Offset;
 
 use crate::led_partition::LedPartition;
 
-pub(super) fn table_settings(config: &TopicConfig, level: i16) -> TableSettings {
+pub(super) fn table_settings(config: &TopicConfig) -> TableSettings {
     let retention_ms = config.strandline_table_retention_ms;
     TableSettings {
         is_converting: config.strandline_table_format != TableFormat::None
@@ -25,11 +24,8 @@ pub(super) fn table_settings(config: &TopicConfig, level: i16) -> TableSettings 
             },
             has_key_schemas: config.strandline_table_key == TableKey::Registry,
             declared: config.strandline_table_columns.clone(),
-            has_format_2: level >= HISTORY_LEVEL,
-            has_format_3: level >= REWIND_LEVEL,
-            has_format_4: level >= HEARTBEAT_LEVEL,
         },
-        keeps_staged: level >= REWIND_LEVEL && config.strandline_table_iceberg_enable,
+        keeps_staged: config.strandline_table_iceberg_enable,
         max_tiny_files: config.strandline_table_max_tiny_files,
         log_retention: config.retention(),
         is_newest_first: config.strandline_table_history_order == HistoryOrder::Newest,
@@ -40,13 +36,10 @@ pub(super) fn table_settings(config: &TopicConfig, level: i16) -> TableSettings 
 }
 
 /// Returns `None` unless the table is registered in the catalogue.
-pub(super) fn iceberg_settings(config: &TopicConfig, level: i16) -> Option<IcebergSettings> {
+pub(super) fn iceberg_settings(config: &TopicConfig) -> Option<IcebergSettings> {
     let settings = IcebergSettings {
         format_version: u8::try_from(config.strandline_table_iceberg_format_version).unwrap_or(2),
         snapshot_retention_ms: config.strandline_table_iceberg_snapshot_retention_ms,
-        has_format_2: level >= HISTORY_LEVEL,
-        has_format_3: level >= REWIND_LEVEL,
-        has_format_4: level >= HEARTBEAT_LEVEL,
     };
     config.strandline_table_iceberg_enable.then_some(settings)
 }

@@ -82,7 +82,7 @@ impl Worker {
 
     /// Decides without I/O whether a step is needed. Answers a request that needs none.
     pub(super) fn is_due(&mut self) -> bool {
-        let is_converting = table_settings(&self.partition.config(), 0).is_converting;
+        let is_converting = table_settings(&self.partition.config()).is_converting;
         self.take_request();
         if self.partition.log().log_end_offset() == 0 {
             self.table.note_nothing_tiered(is_converting);
@@ -273,7 +273,7 @@ impl Worker {
     }
 
     fn iceberg_settings(&self) -> Option<IcebergSettings> {
-        iceberg_settings(&self.partition.config(), self.shared.level())
+        iceberg_settings(&self.partition.config())
     }
 
     /// Passes a published state to the topic's registration, and starts that if needed.
@@ -360,7 +360,7 @@ impl Worker {
         let tiered_end = view.end_offset().unwrap_or(0);
         let tiered = view.log_start_offset()..tiered_end;
         let step_input = StepInput {
-            settings: table_settings(&partition.config(), self.shared.level()),
+            settings: table_settings(&partition.config()),
             epoch: self.partition.epoch(),
             log_start_offset: lasting_log_start(partition.log().start().stored_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.

@@ -8,7 +8,7 @@ use strandline_partition::tiering as plan;
 use strandline_tiering::{AcceptedLoss, RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::health::survey::{Answer, AskError, Question};
+use crate::health::survey::{Answer, NoAnswer, Question};
 use crate::partition::Partition;
 use crate::tiering::{outage, snapshot};
 
@@ -105,8 +105,8 @@ async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch)
     for (answer, id) in join_all(others.into_iter().map(ask)).await {
         match answer {
             Ok(Answer::LocalStart(Some(start))) => starts.push((start, id)),
-            Ok(_) | Err(AskError::Unsupported) => {}
-            Err(AskError::Silent) => return false,
+            Ok(_) => {}
+            Err(NoAnswer) => return false,
         }
     }
     starts.sort_unstable();

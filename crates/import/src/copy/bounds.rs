@@ -165,11 +165,7 @@ async fn ask_ages(node: &Node, source: &Source, copies: &[&Routed]) {
 
 async fn skip_expired(node: &Node, overtaken: &[&(&Routed, Range<Offset>)]) {
     let mut by_topic = BTreeMap::<_, Vec<_>>::new();
-    for ((copy, _), bounds) in overtaken
-        .iter()
-        .map(|entry| (entry.0, &entry.1))
-        .filter(|_| node.has_import_level())
-    {
+    for ((copy, _), bounds) in overtaken {
         let limits = copy.limits(node);
         let now_ms = node.host.clock.now_ms();
         if let Err(why) = copy.load_sample(node).await {

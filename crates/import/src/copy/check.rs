@@ -1,7 +1,7 @@
 //! Compares a leader's copies with the source before their promotion. Rules: I-7, I-10.
 //!
-//! Only a compacted partition can have gaps. A copy from before level 3 may have taken a slow read for one,
-//! so all of it is compared. In a later copy, the source's own batches bound each gap but the last.
+//! Only a compacted partition can have gaps. A copy that is not marked as exact may have taken a slow read for one,
+//! so all of it is compared. In an exact copy, the source's own batches bound each gap but the last.
 
 use std::ops::Range;
 use std::sync::Arc;

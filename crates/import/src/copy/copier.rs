@@ -14,7 +14,7 @@ use strandline_client::partitions::Route;
 use strandline_hosting::Partition;
 use strandline_metadata::{ChangeImport, ImportRecord, TopicImport};
 use strandline_telemetry::MetricsRegistry;
-use strandline_types::TopicId;
+use strandline_types::{BackoffOptions, TopicId};
 
 use crate::backend::{Node, PartitionProgress, Progress};
 use crate::copy::check::{self, SAMPLES};
@@ -28,8 +28,8 @@ use crate::source::connections::Source;
 use crate::source::topics::{self, INCOMPLETE, SourceTopics};
 
 const TICK: Duration = Duration::from_millis(100);
-/// The longest pause between two requests for the source's metadata, while a partition waits.
-const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// The pauses between two requests for the source's metadata, while a partition waits.
+const BACKOFF: BackoffOptions = BackoffOptions::doubling(TICK, Duration::from_secs(2));
 /// How often the routes that cause no errors are compared with the metadata.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const MIN_FETCH_BYTES: u64 = 256 << 10;
@@ -366,18 +366,20 @@ impl Copier {
 
     async fn find_routes(&self, source: &Source) {
         let clock = &self.node.host.clock;
-        let mut pause = TICK;
+        let mut step = 1;
         let mut checked = clock.instant();
         loop {
+            let pause = BACKOFF.delay(step);
             clock.sleep(pause).await;
             let mut copies = Vec::from_iter(self.copies.lock().values().map(|copy| {
                 let state = copy.state.lock();
                 let is_lost = state.route.is_none() && !state.is_busy && !state.has_stopped();
                 (Arc::clone(copy), is_lost)
             }));
-            pause = match copies.iter().any(|entry| entry.1) {
-                true => MAX_BACKOFF.min(pause * 3 / 2),
-                false => TICK.max(pause / 2),
+            // The pause shrinks only gradually, because a route that was found may fail again at once.
+            step = match copies.iter().any(|entry| entry.1) {
+                true => step + u32::from(pause < BACKOFF.max),
+                false => (step - 1).max(1),
             };
             // A leader that is cut off from its cluster causes no errors, so only its epoch reveals it.
             if clock.since(checked) > CHECK_INTERVAL {

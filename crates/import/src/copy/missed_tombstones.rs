@@ -69,12 +69,10 @@ impl Search<'_> {
     }
 
     async fn confirm(&self, copy: &PartitionCopy, end: Offset) -> Result<(), Fault> {
-        if self.node.has_import_level() {
-            let (id, index) = copy.partition.identity();
-            let change = ChangeImport::Confirm(id, index, end);
-            let stored = self.node.metadata.change_import(change).await;
-            stored.map_err(|error| error.to_string())?;
-        }
+        let (id, index) = copy.partition.identity();
+        let change = ChangeImport::Confirm(id, index, end);
+        let stored = self.node.metadata.change_import(change).await;
+        stored.map_err(|error| error.to_string())?;
         tracing::info!(partition = %copy.partition.id, "the copy has missed no tombstone in its outage");
         Ok(())
     }

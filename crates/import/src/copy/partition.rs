@@ -406,7 +406,7 @@ impl PartitionCopy {
             (compacts, state.recheck.outage_end)
         };
         // This precedes the append, after which no later leader meets the gap.
-        if let Some(end) = recheck_end.filter(|_| compacts && node.has_import_level()) {
+        if let Some(end) = recheck_end.filter(|_| compacts) {
             let (id, index) = self.partition.identity();
             let change = ChangeImport::Doubt(id, index, end);
             let stored = within(node, "the controller", node.metadata.change_import(change));

@@ -1,15 +1,17 @@
 //! Tracks whether a copy may have missed a tombstone or a marker. It does no I/O. Rules: I-4.
 //!
 //! Nothing shows which `delete.retention.ms` the source had during an outage. So a gap after one
-//! makes the copy compare its earlier records with the source. From level 3 on, the metadata keeps
-//! that duty for the next leader.
+//! makes the copy compare its earlier records with the source. The metadata keeps that duty
+//! for the next leader.
 
-use strandline_types::Offset;
+use std::time::Duration;
+
+use strandline_types::{BackoffOptions, Offset};
 
 use crate::copy::rules::Fault;
 
-const FIRST_PAUSE_MS: i64 = 1000;
-const MAX_PAUSE_MS: i64 = 600_000;
+const BACKOFF: BackoffOptions =
+    BackoffOptions::doubling(Duration::from_secs(1), Duration::from_secs(600));
 
 /// What one partition knows. Times are on the monotonic clock.
 #[derive(Debug, Default)]
@@ -23,7 +25,7 @@ pub(super) struct Recheck {
     /// The first record that only the copy had in the last comparison, unless it has met a gap since.
     extra: Option<Offset>,
     fault: Option<Fault>,
-    pause_ms: i64,
+    failures: u32,
     retry_ms: i64,
 }
 
@@ -60,13 +62,13 @@ impl Recheck {
             }
             Ok(extra) => {
                 self.extra = extra;
-                self.pause_ms = 0;
+                self.failures = 0;
                 self.end.take_if(|stored| *stored == end && extra.is_none());
             }
             Err(fault) => {
-                self.pause_ms = (self.pause_ms * 2).clamp(FIRST_PAUSE_MS, MAX_PAUSE_MS);
+                self.failures = self.failures.saturating_add(1);
                 self.fault = Some(fault);
-                self.retry_ms = now_ms + self.pause_ms;
+                self.retry_ms = now_ms + BACKOFF.delay_ms(self.failures);
             }
         }
     }

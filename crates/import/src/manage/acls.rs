@@ -84,9 +84,6 @@ pub(super) fn expected(node: &Node, theirs: &BTreeSet<Acl>, names: &[String]) ->
 pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result<()> {
     let mut all = all.to_vec();
     keep_cluster_open(node, &mut all);
-    if !node.has_import_level() {
-        return create(node, &all).await;
-    }
     let resumed = running(&node.metadata.image());
     let (ignored, granted) = all
         .into_iter()
@@ -102,20 +99,11 @@ pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result
 /// Applies the source's changes, and adds the ACLs of the topics `new`. Changes nothing after a failed listing.
 pub(super) async fn follow(node: &Node, listed: &Listed, new: &[String]) -> Result<()> {
     let image = node.metadata.image();
-    if !node.has_import_level() && new.is_empty() {
-        return Ok(());
-    }
     // A source without an authorizer has revoked nothing.
     let Some(theirs) = listed.as_ref().map_err(Unlisted::problem)? else {
         return Ok(());
     };
     let running = running(&image);
-    if !node.has_import_level() {
-        let only_new = theirs.iter().filter(|acl| {
-            acl.pattern.kind == ResourceType::Topic && belongs(acl, new) && !belongs(acl, &running)
-        });
-        return create(node, &Vec::from_iter(only_new.cloned())).await;
-    }
     let mut changes = changes(theirs, image.copied_acls(), &running, new, &others(&image));
     keep_cluster_open(node, &mut changes.granted);
     spare_moved_clients(&image, &mut changes.revoked);
@@ -143,7 +131,7 @@ fn changes(
         .iter()
         .filter(|acl| known.is_none_or(|known| !known.has(acl)) && belongs(acl, &names))
     {
-        // An import from before level 3 does not know which ones were deleted here.
+        // An old import has no list of its ACLs, so it does not know which ones were deleted here.
         let may_be_deleted = known.is_none() && belongs(acl, running);
         match may_be_deleted || may_be_fence(acl, running) {
             true => changes.ignored.push(acl.clone()),
@@ -263,20 +251,6 @@ async fn change(node: &Node, mut rest: AclChanges) -> Result<()> {
             return Ok(());
         }
     }
-}
-
-async fn create(node: &Node, all: &[Acl]) -> Result<()> {
-    for some in all.chunks(ACLS_PER_REQUEST) {
-        let results = node
-            .metadata
-            .create_acls(some.to_vec())
-            .await
-            .map_err(|error| error.to_string())?;
-        for (acl, result) in some.iter().zip(results) {
-            result.map_err(|error| format!("{}: {error}", describe(acl)))?;
-        }
-    }
-    Ok(())
 }
 
 /// Returns a note for each denial of Write that the source has had on these topics, because only the

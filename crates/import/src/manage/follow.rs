@@ -165,7 +165,7 @@ async fn create(
             since_ms: node.host.clock.now_ms(),
             starts,
             settings: settings.clone(),
-            is_exact: node.has_import_level(),
+            is_exact: true,
             ..TopicImport::default()
         };
         if let Some(last) = requests.last_mut() {

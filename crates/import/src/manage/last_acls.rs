@@ -37,7 +37,7 @@ impl LastAcls {
         }
     }
 
-    /// Takes the newest list that these brokers have of the source. Release 0.5.0 has none.
+    /// Takes the newest list that these brokers have of the source.
     pub(super) async fn adopt(&self, node: &Node, cluster_id: &str, brokers: &[BrokerId]) {
         let others = brokers.iter().filter(|id| **id != node.id);
         let calls = Vec::from_iter(others.map(|id| node.backend.progress(*id, None)));

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{ChangeImport, Image};
-use strandline_node::call::Refusal;
 use strandline_node::import_messages::{Aborted, Promote, Report, State};
 use strandline_types::TopicId;
 
@@ -157,7 +156,7 @@ async fn end(node: &Node, topics: &[TopicId], promotes: bool, is_last: bool) -> 
             topics: topics.to_vec(),
             promotes,
             is_last,
-            at_ms: node.has_import_level().then(|| node.host.clock.now_ms()),
+            at_ms: Some(node.host.clock.now_ms()),
         })
         .await;
     changed.map(drop).map_err(|error| {
@@ -193,9 +192,6 @@ async fn add_comparisons(node: &Node, topics: &[TopicId], report: &mut Report) {
     for (id, answer) in ids.into_iter().zip(answers) {
         match answer {
             Ok(problems) => report.problems.extend(problems),
-            Err(Refusal::TooOld | Refusal::Invalid(_)) => report.notes.push(format!(
-                "broker {id} is too old to compare its copies: run 'strandline import verify'"
-            )),
             Err(why) => report
                 .problems
                 .push(format!("broker {id} cannot compare its copies: {why}")),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::slice;
 
 use strandline_client::partitions::EARLIEST;
-use strandline_metadata::{ChangeImport, REWIND_LEVEL, RequestError};
+use strandline_metadata::ChangeImport;
 use strandline_node::import_messages::{Report, Restart};
 
 use crate::backend::Node;
@@ -20,12 +20,6 @@ pub(super) async fn run(
         partitions,
     }: &Restart,
 ) -> Result<Report> {
-    if !node.has_import_level() {
-        return Err(RequestError::MetadataVersionTooLow {
-            required: REWIND_LEVEL,
-        }
-        .to_string());
-    }
     let scope = Selection::new(Some(&regex::escape(name)), "")?;
     let round = Round::run(node, memory, &scope, false).await;
     let image = node.metadata.image();

@@ -92,7 +92,6 @@ impl Round {
         let now_ms = node.host.clock.monotonic_ms();
         if let Some(source) = memory.source.as_ref().filter(|_| !is_final)
             && now_ms >= memory.next_purge_ms
-            && node.has_import_level()
             && round.report.problems.is_empty()
         {
             let purge = purges::follow(node, source, &round.survey, &round.partitions, &offsets);

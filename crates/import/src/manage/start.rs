@@ -1,9 +1,7 @@
 //! Plans and starts an import. A plan with a problem starts nothing.
 
 use strandline_client::partitions::{EARLIEST, LATEST};
-use strandline_metadata::{
-    ChangeImport, HISTORY_LEVEL, ImportRecord, METADATA_VERSION, RequestError,
-};
+use strandline_metadata::{ChangeImport, ImportRecord};
 use strandline_node::import_messages::{Finding, Report, Start, State, Subject, TopicReport};
 use strandline_types::{Acl, TopicName};
 
@@ -266,9 +264,7 @@ impl Plan {
             .await;
         }
         let config = node.host.config.get();
-        let are_tiered =
-            config.dynamic().has_new_defaults && config.strandline.remote_storage_enable;
-        if !are_tiered
+        if !config.strandline.remote_storage_enable
             && report.topics.iter().any(|row| {
                 row.settings
                     .get("cleanup.policy")
@@ -285,12 +281,6 @@ impl Plan {
 /// Adds the request to the running import.
 fn merged(node: &Node, request: &Start) -> Result<(ImportRecord, Selection)> {
     let image = node.metadata.image();
-    if image.features().level(METADATA_VERSION) < HISTORY_LEVEL {
-        return Err(RequestError::MetadataVersionTooLow {
-            required: HISTORY_LEVEL,
-        }
-        .to_string());
-    }
     let mut import = image.import().map_or_else(
         || ImportRecord {
             copies_groups: true,

@@ -23,7 +23,6 @@ use crate::schema::evolve::ColumnRequest;
 pub(super) struct Described<'a> {
     schemas: &'a Resolved,
     declared: Vec<DataField>,
-    has_format_3: bool,
     /// Whether the topic declares `after` as a struct, so that events without a schema list their fields too.
     lists_fields: bool,
     has_listed: bool,
@@ -56,7 +55,7 @@ struct EmbeddedSchema<'a> {
 }
 
 impl<'a> Described<'a> {
-    pub(super) fn new(schemas: &'a Resolved, declared: Vec<DataField>, has_format_3: bool) -> Self {
+    pub(super) fn new(schemas: &'a Resolved, declared: Vec<DataField>) -> Self {
         let requests = declared
             .iter()
             .cloned()
@@ -66,10 +65,9 @@ impl<'a> Described<'a> {
             |field: &DataField| field.name == "after" && matches!(field.kind, DataType::Struct(_));
         Self {
             schemas,
-            lists_fields: has_format_3 && declared.iter().any(is_row),
+            lists_fields: declared.iter().any(is_row),
             has_listed: false,
             declared,
-            has_format_3,
             registered: BTreeMap::new(),
             carried: HashMap::new(),
             last: None,
@@ -126,7 +124,6 @@ impl<'a> Described<'a> {
         out: &mut Shredder<'_>,
         table: &Parts<'_>,
         bytes: &'a [u8],
-        has_format_2: bool,
     ) -> Result<(), Undecodable> {
         let frame = Frame::prefixed(bytes);
         let invalid = |why: &dyn std::fmt::Display| match frame {
@@ -137,8 +134,7 @@ impl<'a> Described<'a> {
         };
         let text = str::from_utf8(without_bom(frame.map_or(bytes, |frame| frame.payload)))
             .map_err(|error| invalid(&error))?;
-        let envelope =
-            Envelope::of(text, self.last.as_ref().map(|last| last.text)).filter(|_| has_format_2);
+        let envelope = Envelope::of(text, self.last.as_ref().map(|last| last.text));
         let Some((envelope, carried)) =
             envelope.and_then(|envelope| Some((envelope, self.carried(envelope.schema)?)))
         else {
@@ -203,7 +199,7 @@ impl<'a> Described<'a> {
     }
 
     fn form(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> Form {
-        let after_fields = after_fields(&kind).filter(|_| self.has_format_3 && role == Role::Value);
+        let after_fields = after_fields(&kind).filter(|_| role == Role::Value);
         let has_fields = self.request(role, kind, sample);
         if after_fields.is_some() {
             self.request_after_fields();

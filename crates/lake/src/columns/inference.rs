@@ -96,18 +96,16 @@ impl Inference {
         self.accepted = self.wanted.len();
     }
 
-    pub(super) fn requests(&self, has_format_2: bool) -> impl Iterator<Item = ColumnRequest> {
+    pub(super) fn requests(&self) -> impl Iterator<Item = ColumnRequest> {
         self.wanted
             .iter()
-            .map(move |&(parent, ref field, scalar, cause)| {
+            .map(|&(parent, ref field, scalar, cause)| {
                 // JavaScript and Go write 10.0 as 10, so any number may have a fraction later.
-                let kind = DataType::Scalar(
-                    if scalar == Scalar::Int || scalar == UNSIGNED && !has_format_2 {
-                        Scalar::Double
-                    } else {
-                        scalar
-                    },
-                );
+                let kind = DataType::Scalar(if scalar == Scalar::Int {
+                    Scalar::Double
+                } else {
+                    scalar
+                });
                 ColumnRequest {
                     parent,
                     role: Role::Field,

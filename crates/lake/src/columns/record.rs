@@ -37,12 +37,6 @@ pub struct Decoding {
     pub has_key_schemas: bool,
     /// The declared types of some fields. See [`parse_declaration`].
     pub declared: String,
-    /// Whether the cluster's feature level allows what release 0.3.3 cannot read.
-    pub has_format_2: bool,
-    /// The same for release 0.4.0.
-    pub has_format_3: bool,
-    /// Whether it allows columns for nanoseconds, which release 0.5.0 would neither fill nor select.
-    pub has_format_4: bool,
 }
 
 impl Decoding {
@@ -89,7 +83,7 @@ impl<'a> RowWriter<'a> {
             decoding,
             table,
             inference: Inference::new(schema.leaves()),
-            described: Described::new(schemas, declared, decoding.has_format_3),
+            described: Described::new(schemas, declared),
             misfits: 0,
             undecoded: Vec::new(),
             checked: 0,
@@ -120,7 +114,7 @@ impl<'a> RowWriter<'a> {
             self.checked = self.described.requests.len();
             return false;
         }
-        if evolve::next(self.schema, new, self.decoding.has_format_2).is_some() {
+        if evolve::next(self.schema, new).is_some() {
             return true;
         }
         // Each message of a Protobuf schema can repeat the same wide type, so fulfilled requests must not stay in memory.
@@ -136,10 +130,7 @@ impl<'a> RowWriter<'a> {
     /// Returns the requests that would change the schema. The rows must then be written again.
     pub(crate) fn requests(self) -> Option<Vec<ColumnRequest>> {
         let mut fields = self.described.requests;
-        let inferred = self
-            .inference
-            .requests(self.decoding.has_format_2)
-            .collect();
+        let inferred = self.inference.requests().collect();
         fields.extend(self.table.distinctions());
         let roles = [
             (Role::KeyError, self.decoding.has_key_schemas),
@@ -152,11 +143,7 @@ impl<'a> RowWriter<'a> {
         if self.decoding.value == ValueFormat::Registry {
             fields.extend(errors.clone());
         }
-        let nanos = self
-            .inference
-            .nanos()
-            .filter(|_| self.decoding.has_format_4)
-            .collect();
+        let nanos = self.inference.nanos().collect();
         // The misfits may be gone once the fields have their columns.
         [
             fields,
@@ -166,7 +153,7 @@ impl<'a> RowWriter<'a> {
             errors.collect(),
         ]
         .into_iter()
-        .find(|requests| evolve::next(self.schema, requests, self.decoding.has_format_2).is_some())
+        .find(|requests| evolve::next(self.schema, requests).is_some())
     }
 
     /// Returns `true` if the columns do not hold the whole part.
@@ -178,7 +165,6 @@ impl<'a> RowWriter<'a> {
                 &mut out,
                 &self.table,
                 record.value.as_deref().unwrap_or_default(),
-                self.decoding.has_format_2,
             ),
             _ => self.described.write(&mut out, &self.table, record, part),
         };

@@ -88,7 +88,7 @@ fn with_schema(format: Format, text: &str) -> MemoryTable {
 
 fn merged(schema: &Schema, files: &[Encoded]) -> Encoded {
     let (parts, contents): (Vec<_>, Vec<_>) = files.iter().cloned().unzip();
-    let wider = evolve::next(schema, &merge::requests(schema, &contents).unwrap(), true);
+    let wider = evolve::next(schema, &merge::requests(schema, &contents).unwrap());
     merge::merge(wider.as_ref().unwrap_or(schema), &parts, contents, 0).unwrap()
 }
 
@@ -110,20 +110,13 @@ fn number_takes_whole_and_fractional_values_in_any_order() {
 }
 
 #[test]
-fn integer_column_of_release_0_3_3_stays_and_gets_a_second_one_with_format_2() {
+fn integer_column_of_release_0_3_3_stays_and_gets_a_second_one() {
     let mut table = MemoryTable::of_json("");
     table.schema = Arc::new(
         Schema::decode(br#"{"number":1,"columns":[{"name":"p","field":"p","type":"long"}]}"#)
             .unwrap(),
     );
-    table.decoding.has_format_2 = false;
     let values = [r#"{"p":20.0}"#, r#"{"p":5.5}"#];
-    assert_eq!(
-        read(&table.convert(&values)),
-        [json!({"p": 20}), json!({"value": values[1]})]
-    );
-    assert_eq!(names(&table), ["p"]);
-    table.decoding.has_format_2 = true;
     let why = "the column 'p' of type long cannot hold its value";
     assert_eq!(
         read(&table.convert(&values)),

@@ -6,10 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use strandline_schemas::configure_avro;
 
-/// Release 0.3.3 reads only files with this marker and with one block.
+/// The marker of every file. A file that does not end with it is truncated, or from another writer.
 const SYNC: [u8; 16] = *b"strandline-avro1";
-/// No record without column statistics is larger.
-const MAX_PLAIN_RECORD_BYTES: usize = 2048;
+const BLOCK_BYTES: usize = 256 * 1024;
 
 /// A value of Avro's type `bytes`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,19 +32,17 @@ pub(super) fn record(name: &str, fields: &[Value]) -> Value {
 /// Returns a file. A tuple stands for a record.
 pub(super) fn write_file(
     schema: &Value,
-    records: impl ExactSizeIterator<Item = impl Serialize>,
+    records: impl Iterator<Item = impl Serialize>,
     metadata: &[(&str, String)],
-    has_format_2: bool,
 ) -> AvroResult<Vec<u8>> {
     configure_avro();
     let schema = Schema::parse_str(&schema.to_string())?;
-    let block_bytes = MAX_PLAIN_RECORD_BYTES * if has_format_2 { 128 } else { records.len() };
     let mut writer = Writer::builder()
         .schema(&schema)
         .writer(Vec::new())
         .codec(Codec::Deflate(Default::default()))
         .marker(SYNC)
-        .block_size(block_bytes)
+        .block_size(BLOCK_BYTES)
         .build()?;
     for (name, value) in metadata {
         writer.add_user_metadata((*name).to_owned(), value)?;

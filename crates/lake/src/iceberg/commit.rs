@@ -17,7 +17,6 @@ use super::lifecycle::Lifecycle;
 use super::metadata::TableMetadata;
 use super::objects::Objects;
 use super::properties::VECTORIZATION;
-use super::settings::IcebergSettings;
 use super::snapshot::{Change, Entries, NewSnapshot, Share};
 use crate::error::LakeError;
 use crate::topic_table::TopicTable;
@@ -46,7 +45,6 @@ pub(super) struct Commit<'a> {
     pub(super) topic: &'a TopicTable,
     pub(super) lifecycle: &'a Lifecycle,
     pub(super) objects: &'a Objects,
-    pub(super) settings: IcebergSettings,
     pub(super) must_verify: bool,
     pub(super) now_ms: i64,
 }
@@ -139,12 +137,10 @@ impl Commit<'_> {
             .iter()
             .flat_map(|change| change.group.versions.keys().copied())
             .collect();
-        // Release 0.3.3 may still write files.
-        let has_delta_encoding = !self.settings.has_format_2
-            || changes
-                .iter()
-                .flat_map(|change| change.shares.values())
-                .any(|share| share.has_delta_encoding);
+        let has_delta_encoding = changes
+            .iter()
+            .flat_map(|change| change.shares.values())
+            .any(|share| share.has_delta_encoding);
         if has_delta_encoding {
             self.lifecycle.offer(table, VECTORIZATION, "false").await;
         }
@@ -197,11 +193,9 @@ impl Commit<'_> {
         self.objects
             .copy_small_files(partition, entries, state, is_checking, self.must_verify)
             .await?;
-        if self.settings.has_format_2 {
-            self.objects
-                .read_footers(columns, partition, entries, &mut share)
-                .await?;
-        }
+        self.objects
+            .read_footers(columns, partition, entries, &mut share)
+            .await?;
         Ok(share)
     }
 
@@ -212,13 +206,8 @@ impl Commit<'_> {
         changes: &[Change<'_>],
     ) -> Result<Versions, LakeError> {
         let id = (strandline_env::random::<u64>() >> 1).cast_signed();
-        let mut snapshot = NewSnapshot::new(
-            table,
-            &self.objects.locations,
-            base.groups.clone(),
-            id,
-            self.settings,
-        );
+        let mut snapshot =
+            NewSnapshot::new(table, &self.objects.locations, base.groups.clone(), id);
         snapshot.is_repair = base.is_older;
         let mut objects = snapshot.apply(changes)?;
         let mut updates = Vec::new();

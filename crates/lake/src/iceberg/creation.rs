@@ -26,8 +26,6 @@ pub(super) struct Creation<'a> {
     pub(super) locations: &'a Locations,
     pub(super) name: &'a str,
     pub(super) format_version: u8,
-    /// Release 0.5.0 cannot commit to a registered table in Lakekeeper, because it insists on `write.data.path`.
-    pub(super) may_register: bool,
     /// The table's UUID in an earlier registration whose outcome is unknown.
     pub(super) unconfirmed: &'a mut Option<String>,
 }
@@ -51,19 +49,15 @@ impl Creation<'_> {
             Err(error) if is_refusal(&error) => error,
             created => return created,
         };
-        let registration = if self.may_register || self.was_here().await? {
-            match self.register().await {
-                Err(error) if is_refusal(&error) || lacks_endpoint(&error) => error.to_string(),
-                // The registration may have succeeded, and a table elsewhere would need a repair.
-                Err(error @ LakeError::Rejected { status: 500.., .. }) => {
-                    return Err(LakeError::Catalog(format!(
-                        "it does not create the table at {location} ({creation}), and fails to register it ({error}): let it accept that location, or correct that failure"
-                    )));
-                }
-                registered => return registered,
+        let registration = match self.register().await {
+            Err(error) if is_refusal(&error) || lacks_endpoint(&error) => error.to_string(),
+            // The registration may have succeeded, and a table elsewhere would need a repair.
+            Err(error @ LakeError::Rejected { status: 500.., .. }) => {
+                return Err(LakeError::Catalog(format!(
+                    "it does not create the table at {location} ({creation}), and fails to register it ({error}): let it accept that location, or correct that failure"
+                )));
             }
-        } else {
-            "that needs feature level 4".to_owned()
+            registered => return registered,
         };
         let created = self.catalog.create(&anywhere).await;
         if created.is_ok() {
@@ -79,12 +73,6 @@ impl Creation<'_> {
             ". If it takes only names of a-z, 0-9 and _, set strandline.table.iceberg.name"
         };
         created.map_err(|last| LakeError::Catalog(format!("it creates the table neither at {location} ({creation}) nor at a location of its own ({last}), and does not register it ({registration}){hint}")))
-    }
-
-    /// Returns `true` if a table has had this location. A broker must not undo another one's repair.
-    async fn was_here(&self) -> Result<bool, LakeError> {
-        let files = format!("{}/metadata", self.locations.keys.prefix());
-        Ok(!self.bucket.list(&files, None).await?.is_empty())
     }
 
     async fn register(&mut self) -> Result<TableMetadata, LakeError> {

@@ -11,9 +11,8 @@ use super::manifest::{Listed, decode_list};
 const SHARED_KEY: &str = "strandline.partitions";
 /// Partitions share a manifest up to this many files, because a change of one rewrites them all.
 pub(super) const MAX_SHARED_FILES: usize = 4096;
-/// A long commit would always lose against those of other brokers, so one has only about this many files and manifests.
+/// A long commit would always lose against those of other brokers, so one has only about this many files.
 const MAX_COMMIT_FILES: usize = 4 * MAX_SHARED_FILES;
-const MAX_COMMIT_MANIFESTS: usize = 128;
 
 /// The version of each partition's state.
 pub(super) type Versions = BTreeMap<i32, u64>;
@@ -95,12 +94,11 @@ impl Groups {
     }
 
     /// Returns the groups for the next commit. `due` has the number of files of each partition that needs one.
-    pub(super) fn next_commit(&self, due: &BTreeMap<i32, usize>, may_share: bool) -> Vec<Group> {
+    pub(super) fn next_commit(&self, due: &BTreeMap<i32, usize>) -> Vec<Group> {
         let mut groups = self.of(&due.keys().copied().collect());
         let mut files = 0;
-        let mut manifests = 0;
         groups.retain(|group| {
-            let has_room = files < MAX_COMMIT_FILES && manifests < MAX_COMMIT_MANIFESTS;
+            let has_room = files < MAX_COMMIT_FILES;
             let listed: i64 = group
                 .listed
                 .iter()
@@ -112,7 +110,6 @@ impl Groups {
                 .filter_map(|partition| due.get(partition))
                 .sum::<usize>()
                 .max(listed.try_into().unwrap_or(0));
-            manifests += usize::from(!may_share);
             has_room
         });
         groups

@@ -29,8 +29,6 @@ pub(super) struct Lifecycle {
     /// The deleted topics that can still return.
     pub(super) kept: Vec<TopicId>,
     pub(super) must_recreate: bool,
-    /// Whether an operator has asked for a new table.
-    pub(super) was_replaced: bool,
     /// Whether the table's location lacks its files.
     pub(super) is_misplaced: bool,
     /// The UUID of the table at the last update.
@@ -51,7 +49,6 @@ impl Lifecycle {
             locations,
             kept: Vec::new(),
             must_recreate: false,
-            was_replaced: false,
             is_misplaced: false,
             known: None,
             unconfirmed: None,
@@ -321,7 +318,6 @@ impl Lifecycle {
             locations: &self.locations,
             name: &self.name,
             format_version: settings.format_version,
-            may_register: settings.has_format_4 || self.was_replaced,
             unconfirmed: &mut self.unconfirmed,
         };
         let table = creation.run().await?;

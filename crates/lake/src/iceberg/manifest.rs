@@ -1,7 +1,7 @@
 //! Iceberg's manifests, which list data files, and its manifest lists.
 //!
 //! Both format versions use the same layout. Readers of version 2 ignore the row ids.
-//! Release 0.3.3 reads neither column statistics nor partition summaries, so they need format 2 of the tables.
+//! Those of table format 1 have neither column statistics nor partition summaries.
 
 use apache_avro::AvroResult;
 use serde::{Deserialize, Serialize};
@@ -90,9 +90,9 @@ struct Unpartitioned {}
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Either<A, B> {
-    First(A),
-    Second(B),
+enum WrittenPartition {
+    Mixed(Unpartitioned),
+    Day(StoredPartition),
 }
 
 #[derive(Deserialize)]
@@ -115,11 +115,7 @@ struct StoredManifest {
 }
 
 /// Either all entries have mixed days, or none.
-pub(super) fn encode_manifest(
-    entries: &[Entry],
-    header: &[(&str, String)],
-    has_format_2: bool,
-) -> AvroResult<Vec<u8>> {
+pub(super) fn encode_manifest(entries: &[Entry], header: &[(&str, String)]) -> AvroResult<Vec<u8>> {
     let is_mixed = entries
         .first()
         .is_some_and(|entry| entry.day == TableFile::MIXED_DAYS);
@@ -132,9 +128,9 @@ pub(super) fn encode_manifest(
             upper,
         } = &entry.statistics;
         let day = if is_mixed {
-            Either::First(Unpartitioned {})
+            WrittenPartition::Mixed(Unpartitioned {})
         } else {
-            Either::Second(StoredPartition {
+            WrittenPartition::Day(StoredPartition {
                 timestamp_day: Some(entry.day),
             })
         };
@@ -142,34 +138,21 @@ pub(super) fn encode_manifest(
         let lower = Some(lower);
         let upper = Some(upper);
         let row = entry.first_row_id;
-        let file = match has_format_2 {
-            false => Either::First((
-                0,
-                url,
-                "PARQUET",
-                day,
-                entry.rows,
-                entry.bytes,
-                lower,
-                upper,
-                row,
-            )),
-            true => Either::Second((
-                0,
-                url,
-                "PARQUET",
-                day,
-                entry.rows,
-                entry.bytes,
-                lower,
-                upper,
-                row,
-                Some(sizes),
-                Some(values),
-                Some(nulls),
-                Some(&nulls[..0]),
-            )),
-        };
+        let file = (
+            0,
+            url,
+            "PARQUET",
+            day,
+            entry.rows,
+            entry.bytes,
+            lower,
+            upper,
+            row,
+            Some(sizes),
+            Some(values),
+            Some(nulls),
+            Some(&nulls[..0]),
+        );
         (
             entry.status as i32,
             Some(entry.snapshot_id),
@@ -178,12 +161,7 @@ pub(super) fn encode_manifest(
             file,
         )
     });
-    write_file(
-        &manifest_schema(is_mixed, has_format_2),
-        records,
-        header,
-        has_format_2,
-    )
+    write_file(&manifest_schema(is_mixed), records, header)
 }
 
 /// A manifest entry's Avro fields: status, snapshot id, data and file sequence numbers, and file.
@@ -237,7 +215,7 @@ fn decode_entry(
     })
 }
 
-fn manifest_schema(is_mixed: bool, has_format_2: bool) -> Value {
+fn manifest_schema(is_mixed: bool) -> Value {
     let map = |key: i32, value: i32, kind: &str| {
         let pair = [field(key, "key", "int"), field(value, "value", kind)];
         let items = record(&format!("k{key}_v{value}"), &pair);
@@ -250,7 +228,7 @@ fn manifest_schema(is_mixed: bool, has_format_2: bool) -> Value {
             .then(|| optional(1000, "timestamp_day", date))
             .as_slice(),
     );
-    let mut file = vec![
+    let file = [
         field(134, "content", "int"),
         field(100, "file_path", "string"),
         field(101, "file_format", "string"),
@@ -260,15 +238,11 @@ fn manifest_schema(is_mixed: bool, has_format_2: bool) -> Value {
         optional(125, "lower_bounds", map(126, 127, "bytes")),
         optional(128, "upper_bounds", map(129, 130, "bytes")),
         optional(142, "first_row_id", "long"),
+        optional(108, "column_sizes", map(117, 118, "long")),
+        optional(109, "value_counts", map(119, 120, "long")),
+        optional(110, "null_value_counts", map(121, 122, "long")),
+        optional(137, "nan_value_counts", map(138, 139, "long")),
     ];
-    if has_format_2 {
-        file.extend([
-            optional(108, "column_sizes", map(117, 118, "long")),
-            optional(109, "value_counts", map(119, 120, "long")),
-            optional(110, "null_value_counts", map(121, 122, "long")),
-            optional(137, "nan_value_counts", map(138, 139, "long")),
-        ]);
-    }
     let entry = [
         field(0, "status", "int"),
         optional(1, "snapshot_id", "long"),
@@ -279,11 +253,7 @@ fn manifest_schema(is_mixed: bool, has_format_2: bool) -> Value {
     record("manifest_entry", &entry)
 }
 
-pub(super) fn encode_list(
-    list: &[Listed],
-    header: &[(&str, String)],
-    has_format_2: bool,
-) -> AvroResult<Vec<u8>> {
+pub(super) fn encode_list(list: &[Listed], header: &[(&str, String)]) -> AvroResult<Vec<u8>> {
     let records = list.iter().map(|manifest| {
         let url = &manifest.url;
         let [a, b, c] = manifest.files.map(|count| count as i32);
@@ -297,32 +267,35 @@ pub(super) fn encode_list(
             first_row_id: row,
             ..
         } = *manifest;
-        match has_format_2 {
-            false => Either::First((url, bytes, spec, 0, at, min, id, a, b, c, d, e, f, row)),
-            true => Either::Second((
-                url,
-                bytes,
-                spec,
-                0,
-                at,
-                min,
-                id,
-                a,
-                b,
-                c,
-                d,
-                e,
-                f,
-                row,
-                &manifest.partitions,
-            )),
-        }
+        (
+            url,
+            bytes,
+            spec,
+            0,
+            at,
+            min,
+            id,
+            a,
+            b,
+            c,
+            d,
+            e,
+            f,
+            row,
+            &manifest.partitions,
+        )
     });
-    write_file(&list_schema(has_format_2), records, header, has_format_2)
+    write_file(&list_schema(), records, header)
 }
 
-fn list_schema(has_format_2: bool) -> Value {
-    let mut fields = vec![
+fn list_schema() -> Value {
+    let summary = [
+        field(509, "contains_null", "boolean"),
+        optional(518, "contains_nan", "boolean"),
+        optional(510, "lower_bound", "bytes"),
+        optional(511, "upper_bound", "bytes"),
+    ];
+    let fields = [
         field(500, "manifest_path", "string"),
         field(501, "manifest_length", "long"),
         field(502, "partition_spec_id", "int"),
@@ -337,20 +310,12 @@ fn list_schema(has_format_2: bool) -> Value {
         field(513, "existing_rows_count", "long"),
         field(514, "deleted_rows_count", "long"),
         optional(520, "first_row_id", "long"),
-    ];
-    if has_format_2 {
-        let summary = [
-            field(509, "contains_null", "boolean"),
-            optional(518, "contains_nan", "boolean"),
-            optional(510, "lower_bound", "bytes"),
-            optional(511, "upper_bound", "bytes"),
-        ];
-        fields.push(optional(
+        optional(
             507,
             "partitions",
             json!({"type": "array", "element-id": 508, "items": record("r508", &summary)}),
-        ));
-    }
+        ),
+    ];
     record("manifest_file", &fields)
 }
 
@@ -398,10 +363,7 @@ mod tests {
             first_row_id: Some(100),
         };
         let list = vec![listed.clone()];
-        assert_eq!(
-            decode_list(&encode_list(&list, &[], true).unwrap()),
-            Some(list)
-        );
+        assert_eq!(decode_list(&encode_list(&list, &[]).unwrap()), Some(list));
         let entry = |status, first_row_id| Entry {
             status,
             snapshot_id: 1,
@@ -424,7 +386,7 @@ mod tests {
             (Added, None),
         ];
         let written = written.map(|(status, id)| entry(status, id));
-        let file = encode_manifest(&written, &[("a", "b".into())], true).unwrap();
+        let file = encode_manifest(&written, &[("a", "b".into())]).unwrap();
         let read = [(Added, 100), (Existing, 7), (Added, 110)];
         let read = read.map(|(status, id)| entry(status, Some(id)));
         assert_eq!(decode_manifest(&file, &listed).unwrap(), read);

@@ -9,12 +9,12 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::lock::Mutex;
 use reqwest::header::CONTENT_TYPE;
-use reqwest::{Client, Method, RequestBuilder, StatusCode, Url, redirect};
+use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use strandline_bucket::CloudSigner;
-use strandline_env::{Clock, USER_AGENT};
+use strandline_env::{Clock, Redirects, http_client, http_error_text};
 
 use crate::error::LakeError;
 
@@ -165,9 +165,9 @@ impl RestClient {
         if let Some(session) = known.as_ref().filter(|session| now_ms < session.renew_ms) {
             return Ok(session.clone());
         }
-        // A redirect must not pass the credentials to another server.
-        let client = Client::builder().redirect(redirect::Policy::none());
-        let client = client.user_agent(USER_AGENT).build().map_err(unreachable)?;
+        let client = http_client(Redirects::Return)
+            .build()
+            .map_err(unreachable)?;
         let api = joined(&self.options.url.parse().map_err(invalid)?, &["v1"])?;
         let (token, lifetime_s) = self.log_in(&client, &api).await?;
         let mut config_url = joined(&api, &["config"])?;
@@ -381,7 +381,7 @@ pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, LakeError> {
 }
 
 fn unreachable(error: reqwest::Error) -> LakeError {
-    invalid(format!("{:?}", error.without_url()))
+    invalid(http_error_text(error))
 }
 
 fn invalid(why: impl ToString) -> LakeError {

@@ -11,7 +11,6 @@ use super::groups::{Group, Groups, MAX_SHARED_FILES, Versions};
 use super::locations::Locations;
 use super::manifest::{Entry, Listed, Status, encode_list, encode_manifest};
 use super::metadata::{TableMetadata, partition_fields};
-use super::settings::IcebergSettings;
 use super::statistics::Statistics;
 
 /// The key and the content of an object to write.
@@ -70,7 +69,6 @@ pub(super) struct NewSnapshot<'a> {
     has_conversions: bool,
     /// Whether it must replace a snapshot that is damaged or that another writer has made.
     pub(super) is_repair: bool,
-    settings: IcebergSettings,
 }
 
 impl<'a> NewSnapshot<'a> {
@@ -80,7 +78,6 @@ impl<'a> NewSnapshot<'a> {
         locations: &'a Locations,
         groups: Groups,
         id: i64,
-        settings: IcebergSettings,
     ) -> Self {
         Self {
             table,
@@ -90,7 +87,6 @@ impl<'a> NewSnapshot<'a> {
             groups,
             has_conversions: false,
             is_repair: false,
-            settings,
         }
     }
 
@@ -103,12 +99,10 @@ impl<'a> NewSnapshot<'a> {
         while let Some(first) = members.next() {
             let mut versions = Versions::from([(first.partition, first.version)]);
             let mut entries = first.entries;
-            while self.settings.has_format_3
-                && let Some(next) = members.next_if(|member| {
-                    member.is_carried == first.is_carried
-                        && entries.len() + member.entries.len() <= MAX_SHARED_FILES
-                })
-            {
+            while let Some(next) = members.next_if(|member| {
+                member.is_carried == first.is_carried
+                    && entries.len() + member.entries.len() <= MAX_SHARED_FILES
+            }) {
                 versions.insert(next.partition, next.version);
                 entries.extend(next.entries);
             }
@@ -126,11 +120,10 @@ impl<'a> NewSnapshot<'a> {
         let group = &change.group;
         let mut members = Vec::new();
         let mut is_stale = change.is_damaged
-            || self.settings.has_format_2
-                && group
-                    .listed
-                    .iter()
-                    .any(|manifest| manifest.partitions.is_none());
+            || group
+                .listed
+                .iter()
+                .any(|manifest| manifest.partitions.is_none());
         for (&partition, &version) in &group.versions {
             let mut known = change.entries.get(&partition).cloned().unwrap_or_default();
             known
@@ -252,7 +245,7 @@ impl<'a> NewSnapshot<'a> {
             ("format-version", table.format_version.to_string()),
             ("content", "data".to_owned()),
         ];
-        let content = encode_manifest(entries, &header, self.settings.has_format_2)?;
+        let content = encode_manifest(entries, &header)?;
         let key = self.locations.avro(table, self.sequence, self.id, name);
         let statuses = [Status::Added, Status::Existing, Status::Deleted];
         let having = |status| entries.iter().filter(move |entry| entry.status == status);
@@ -319,13 +312,7 @@ impl<'a> NewSnapshot<'a> {
             json!({"action": "add-snapshot", "snapshot": snapshot}),
             json!({"action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": id}),
         ];
-        Ok(Some((
-            (
-                key,
-                encode_list(&list, &header, self.settings.has_format_2)?,
-            ),
-            updates,
-        )))
+        Ok(Some(((key, encode_list(&list, &header)?), updates)))
     }
 
     fn summary(&self, list: &[Listed]) -> Value {

@@ -99,7 +99,6 @@ impl Converter {
     ) -> Result<(Vec<Encoded>, Covered), LakeError> {
         let topic = turn.topic;
         let offsets = task.offsets.clone();
-        let has_format_2 = task.decoding.has_format_2;
         // A rewrite must not replace decoded rows with undecoded ones.
         let may_give_up = local.is_none() && !matches!(task.placement, Placement::Again { .. });
         let mut has_given_up = false;
@@ -120,9 +119,7 @@ impl Converter {
                         Committed::read(turn.remote, log, start..offsets.end).await?;
                     conversion.set_input(input, bytes);
                 }
-                Need::Columns(requests) => {
-                    conversion.set_schema(topic.extend(&requests, has_format_2).await?)
-                }
+                Need::Columns(requests) => conversion.set_schema(topic.extend(&requests).await?),
                 Need::Schemas(wanted) => match topic.resolve(&wanted).await {
                     Ok(resolved) => conversion.set_resolved(resolved),
                     // The rows before the missing schema need not wait.

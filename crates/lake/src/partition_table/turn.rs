@@ -143,9 +143,7 @@ impl<'a> Turn<'a> {
         let mut schema = topic.schema().await?;
         if !requests(schema.clone()).await??.is_empty() {
             let requests = requests(topic.newest_schema().await?).await??;
-            schema = topic
-                .extend(&requests, settings.decoding.has_format_2)
-                .await?;
+            schema = topic.extend(&requests).await?;
         }
         let parts = parts.to_vec();
         let file_bytes = settings.file_bytes;

@@ -78,13 +78,8 @@ impl ColumnRequest {
     }
 }
 
-/// Returns the successor of `schema`, or `None` if it would add nothing. Without `has_format_2`, it
-/// adds only columns that release 0.3.3 understands.
-pub(crate) fn next(
-    schema: &Schema,
-    requests: &[ColumnRequest],
-    has_format_2: bool,
-) -> Option<Schema> {
+/// Returns the successor of `schema`, or `None` if it would add nothing.
+pub(crate) fn next(schema: &Schema, requests: &[ColumnRequest]) -> Option<Schema> {
     let begin = || {
         (
             schema.columns.clone(),
@@ -93,7 +88,6 @@ pub(crate) fn next(
                 leaves: schema.leaves(),
                 limit: MAX_COLUMNS,
                 is_short: false,
-                has_format_2,
             },
         )
     };
@@ -136,7 +130,6 @@ struct Growth {
     limit: usize,
     /// Whether a field has found no room.
     is_short: bool,
-    has_format_2: bool,
 }
 
 impl Growth {
@@ -169,8 +162,7 @@ impl Growth {
             .filter(|column| (column.role, &column.field) == (request.role, &field.name));
         let is_wanted = match request.cause {
             Cause::FirstValue => known.next().is_none(),
-            Cause::Values => self.has_format_2 || known.next().is_none(),
-            Cause::Declared => self.has_format_2,
+            Cause::Values | Cause::Declared => true,
             Cause::Distinct => return known.for_each(|column| column.is_distinct = true),
         };
         if is_wanted {

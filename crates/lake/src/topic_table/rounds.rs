@@ -1,13 +1,18 @@
 //! Decides when a table is checked for lost objects.
 
+use std::time::Duration;
+
+use strandline_types::{BackoffOptions, millis_or_zero};
+
 /// After a loss, the pause between two rounds starts with this, and doubles up to the interval.
-const FIRST_PAUSE_MS: i64 = 2_000;
+const FIRST_PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Rounds {
     pub(super) number: u64,
     began_ms: Option<i64>,
-    pause_ms: i64,
+    /// Which pause since the last loss this is, from 1.
+    pauses: u32,
     /// The rounds up to this one compare the columns of all files.
     last_with_conflicts: u64,
 }
@@ -17,7 +22,7 @@ impl Default for Rounds {
         Self {
             number: 1,
             began_ms: None,
-            pause_ms: i64::MAX,
+            pauses: u32::MAX,
             last_with_conflicts: 0,
         }
     }
@@ -25,15 +30,16 @@ impl Default for Rounds {
 
 impl Rounds {
     pub(super) fn advance(&mut self, now_ms: i64, interval_ms: i64) {
-        if now_ms - *self.began_ms.get_or_insert(now_ms) >= self.pause_ms.min(interval_ms) {
+        let backoff = BackoffOptions::doubling(FIRST_PAUSE, millis_or_zero(interval_ms));
+        if now_ms - *self.began_ms.get_or_insert(now_ms) >= backoff.delay_ms(self.pauses) {
             self.number += 1;
             self.began_ms = Some(now_ms);
-            self.pause_ms = self.pause_ms.saturating_mul(2);
+            self.pauses = self.pauses.saturating_add(1);
         }
     }
 
     pub(super) fn suspect(&mut self) {
-        self.pause_ms = FIRST_PAUSE_MS;
+        self.pauses = 1;
     }
 
     /// Conversions in progress may still use the other schema, so one round is not enough.

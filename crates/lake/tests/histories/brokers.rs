@@ -1,4 +1,4 @@
-//! Several brokers commit many partitions to one Iceberg table. Their files have no objects.
+//! Several brokers commit many partitions to one Iceberg table. Most of their files have no objects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,15 +15,12 @@ use crate::races::start_with;
 
 type States = BTreeMap<i32, Arc<TableState>>;
 
-fn settings(has_format_3: bool) -> IcebergSettings {
-    IcebergSettings {
-        format_version: 2,
-        snapshot_retention_ms: 0,
-        has_format_2: true,
-        has_format_3,
-        has_format_4: true,
-    }
-}
+const SETTINGS: IcebergSettings = IcebergSettings {
+    format_version: 2,
+    snapshot_retention_ms: 0,
+};
+/// A file of table format 1, which has the delta encoding.
+const OLD_FILE: &[u8] = include_bytes!("../samples/1/data.parquet");
 
 /// Gives a partition another file. It keeps three, and every fourth has mixed days.
 fn advance(states: &mut States, partition: i32) {
@@ -40,7 +37,7 @@ fn advance(states: &mut States, partition: i32) {
         id,
         day,
         rows: 1,
-        bytes: 1,
+        bytes: OLD_FILE.len() as u64,
         ..TableFile::default()
     }]);
     *state = Arc::new(next);
@@ -61,32 +58,26 @@ fn assert_files(world: &World, leader: &Leader, states: &States) {
 
 #[tokio::test(start_paused = true)]
 async fn broker_with_many_partitions_commits_between_the_commits_of_a_busy_one() {
-    for has_format_3 in [false, true] {
-        let (world, leader) = start_with(None).await;
-        world.catalog.table.lock().is_tampered = true;
-        let [mut large, mut small] = [(); 2].map(|()| world.iceberg_table(&world.table()));
-        let mut many = States::new();
-        let mut one = States::new();
-        let settings = settings(has_format_3);
-        (1..=300).for_each(|partition| advance(&mut many, partition));
-        small.update(&one, settings, |_| false, 0).await.unwrap();
-        let busy = async {
-            for _ in 0..20 {
-                advance(&mut one, 0);
-                small.update(&one, settings, |_| false, 0).await.unwrap();
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        };
-        tokio::join!(large.update(&many, settings, |_| false, 0), busy)
-            .0
-            .unwrap();
-        many.extend(one);
-        assert_files(&world, &leader, &many);
-        assert_eq!(
-            world.catalog.manifests().len(),
-            if has_format_3 { 3 } else { 302 }
-        );
-    }
+    let (world, leader) = start_with(None).await;
+    world.catalog.table.lock().is_tampered = true;
+    let [mut large, mut small] = [(); 2].map(|()| world.iceberg_table(&world.table()));
+    let mut many = States::new();
+    let mut one = States::new();
+    (1..=300).for_each(|partition| advance(&mut many, partition));
+    small.update(&one, SETTINGS, |_| false, 0).await.unwrap();
+    let busy = async {
+        for _ in 0..20 {
+            advance(&mut one, 0);
+            small.update(&one, SETTINGS, |_| false, 0).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::join!(large.update(&many, SETTINGS, |_| false, 0), busy)
+        .0
+        .unwrap();
+    many.extend(one);
+    assert_files(&world, &leader, &many);
+    assert_eq!(world.catalog.manifests().len(), 3);
 }
 
 #[tokio::test(start_paused = true)]
@@ -118,11 +109,7 @@ async fn shared_manifests_keep_all_files_through_leader_changes_and_losses() {
         }
         for _ in 0..=u8::from(is_lost) {
             futures::future::join_all(brokers.iter_mut().map(async |(table, states)| {
-                while table
-                    .update(states, settings(round > 3), |_| false, 0)
-                    .await
-                    .is_err()
-                {}
+                while table.update(states, SETTINGS, |_| false, 0).await.is_err() {}
             }))
             .await;
         }
@@ -148,7 +135,7 @@ async fn table_with_files_is_registered_at_their_location_and_a_misplaced_one_on
     for _ in 0..2 {
         advance(&mut states, 0);
         let mut table = world.iceberg_table(&world.table());
-        let updated = table.update(&states, settings(true), |_| false, 0).await;
+        let updated = table.update(&states, SETTINGS, |_| false, 0).await;
         assert!(updated.unwrap().is_misplaced);
         assert_eq!(location(), "s3://elsewhere");
         assert!(world.store.keys("metadata.json").is_empty());
@@ -156,7 +143,7 @@ async fn table_with_files_is_registered_at_their_location_and_a_misplaced_one_on
     }
     let mut table = world.iceberg_table(&world.table());
     table.request_repair(true);
-    let updated = table.update(&states, settings(true), |_| false, 0).await;
+    let updated = table.update(&states, SETTINGS, |_| false, 0).await;
     assert!(!updated.unwrap().is_misplaced);
     assert_eq!(location(), format!("s3://bucket/{prefix}"));
     assert_eq!(world.store.keys(&format!("{prefix}/metadata/")).len(), 1);
@@ -172,10 +159,6 @@ async fn refused_property_blocks_neither_a_commit_nor_the_other_properties() {
         "read.parquet.vectorization.enabled",
         "strandline.columns",
     ];
-    let settings = IcebergSettings {
-        has_format_2: false,
-        ..settings(false)
-    };
     for (refused, status) in optional
         .into_iter()
         .flat_map(|name| [400, 409, 500].map(|status| (name, status)))
@@ -189,41 +172,18 @@ async fn refused_property_blocks_neither_a_commit_nor_the_other_properties() {
         let mut states = States::new();
         for _ in 0..4 {
             advance(&mut states, 0);
-            table.update(&states, settings, |_| false, 0).await.unwrap();
+            for file in &states[&0].files {
+                let key = leader.remote.table().keys().data(0, file);
+                world.store.tamper(&key, Some(OLD_FILE.into()));
+            }
+            table.update(&states, SETTINGS, |_| false, 0).await.unwrap();
             assert_files(&world, &leader, &states);
             assert_eq!(optional.map(is_set), optional.map(|name| name != refused));
         }
         world.catalog.table.lock().rules.refused.clear();
         for _ in 0..16 {
-            table.update(&states, settings, |_| false, 0).await.unwrap();
+            table.update(&states, SETTINGS, |_| false, 0).await.unwrap();
         }
         assert!(is_set(refused), "{refused}");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn below_level_4_only_a_repair_starts_to_register_a_table() {
-    let (world, leader) = start_with(None).await;
-    let prefix = leader.remote.table().keys().prefix();
-    world
-        .store
-        .tamper(&format!("{prefix}/data/file"), Some("rows".into()));
-    world.catalog.table.lock().rules.needs_empty_location = true;
-    let settings = IcebergSettings {
-        has_format_4: false,
-        ..settings(true)
-    };
-    let is_here_after = async |must_recreate| {
-        let mut table = world.iceberg_table(&world.table());
-        table.request_repair(must_recreate);
-        table
-            .update(&States::new(), settings, |_| false, 0)
-            .await
-            .unwrap();
-        world.catalog.table.lock().metadata["location"] != "s3://elsewhere"
-    };
-    assert!(!is_here_after(false).await);
-    assert!(is_here_after(true).await);
-    world.catalog.table.lock().metadata.take();
-    assert!(is_here_after(false).await);
 }

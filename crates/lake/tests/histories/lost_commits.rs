@@ -18,9 +18,6 @@ async fn converted() -> Arc<World> {
 async fn converted_with(has_tiny_segments: bool) -> Arc<World> {
     let (world, leader) = start_with(Some(IcebergSettings {
         format_version: 2,
-        has_format_2: true,
-        has_format_3: true,
-        has_format_4: true,
         snapshot_retention_ms: 0,
     }))
     .await;

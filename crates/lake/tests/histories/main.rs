@@ -49,19 +49,16 @@ fn t14_t15_random_histories_have_each_committed_record_exactly_once() {
 }
 
 fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
-    let has_format_2 = rng.random_bool(0.8);
-    let has_format_3 = has_format_2 && !seed.is_multiple_of(8);
     let store = ChaoticStore::new(rng.random());
     let settings = TableSettings {
         is_converting: rng.random(),
-        keeps_staged: has_format_3 && seed.is_multiple_of(2),
+        keeps_staged: seed.is_multiple_of(2),
         decoding: Decoding {
             value: if rng.random_bool(0.7) {
                 ValueFormat::Json
             } else {
                 ValueFormat::Bytes
             },
-            has_format_2,
             ..Decoding::default()
         },
         max_tiny_files: [3, 1000][rng.random_range(0..2)],
@@ -72,9 +69,6 @@ fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
         retention_ms: [None, Some(-1)][rng.random_range(0..2)],
     };
     let iceberg = IcebergSettings {
-        has_format_2,
-        has_format_3,
-        has_format_4: true,
         format_version: rng.random_range(2..=3),
         snapshot_retention_ms: [0, 1_000][rng.random_range(0..2)],
     };

@@ -23,7 +23,6 @@ pub(crate) async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>,
     let settings = TableSettings {
         is_converting: true,
         decoding: Decoding {
-            has_format_2: true,
             ..Decoding::default()
         },
         max_tiny_files: 1000,
@@ -92,9 +91,6 @@ async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
     let states = [(0, Arc::clone(&state)), (PARTITION, state)].into();
     let settings = IcebergSettings {
         format_version: 2,
-        has_format_3: true,
-        has_format_4: true,
-        has_format_2: true,
         snapshot_retention_ms: 0,
     };
     let mut table = world.iceberg_table(&world.table());
@@ -143,9 +139,6 @@ async fn no_merge_spans_history_that_is_not_converted_yet() {
 async fn two_brokers_never_commit_on_the_same_snapshot() {
     let settings = IcebergSettings {
         format_version: 2,
-        has_format_3: true,
-        has_format_4: true,
-        has_format_2: true,
         snapshot_retention_ms: i64::MAX,
     };
     let (world, leader) = start_with(Some(settings)).await;

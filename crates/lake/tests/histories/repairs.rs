@@ -25,10 +25,7 @@ const REWRITE: Option<RepairOptions> = Some(RepairOptions {
 async fn filled() -> (Arc<World>, Leader) {
     let (world, leader) = start_with(Some(IcebergSettings {
         format_version: 2,
-        has_format_3: true,
-        has_format_4: true,
         snapshot_retention_ms: 0,
-        has_format_2: true,
     }))
     .await;
     world.catalog.table.lock().is_tampered = true;

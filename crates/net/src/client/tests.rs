@@ -166,12 +166,17 @@ async fn only_the_intended_broker_gets_a_request() {
         socket.write_all(&frame).await.unwrap();
         socket
     };
-    let (mut wrong, result) = join(greet(ErrorCode::RebootstrapRequired), send(&client, "a")).await;
-    assert!(matches!(result, Err(CallError::NotSent(why)) if why.contains("is not broker 7")));
-    assert_eq!(wrong.read(&mut [0]).await.unwrap(), 0);
+    for code in [
+        ErrorCode::RebootstrapRequired,
+        ErrorCode::UnsupportedVersion,
+    ] {
+        let (mut wrong, result) = join(greet(code), send(&client, "a")).await;
+        assert!(matches!(result, Err(CallError::NotSent(why)) if why.contains("is not broker 7")));
+        assert_eq!(wrong.read(&mut [0]).await.unwrap(), 0);
+    }
 
-    let older = async { respond_once(&mut greet(ErrorCode::UnsupportedVersion).await).await };
-    assert_eq!(join(older, send(&client, "ab")).await.1, Ok(2));
+    let intended = async { respond_once(&mut greet(ErrorCode::None).await).await };
+    assert_eq!(join(intended, send(&client, "ab")).await.1, Ok(2));
 }
 
 #[tokio::test]

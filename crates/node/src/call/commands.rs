@@ -12,66 +12,69 @@ use crate::history_messages::{KeptCut, Rewinds, TakenCut, Undoable, Upload, Uplo
 use crate::import_messages;
 use crate::table_messages::{RepairTable, Repairing, StateQuery, StateRequest, TableCost};
 
+/// How long a broker may wait for the controller during a call about the balancer, in ms.
+pub const BALANCER_TIMEOUT_MS: i32 = 10_000;
+
 crate::calls! {
     /// Lists what can be undone, of one topic or of all.
-    pub ListUndo(Option<String>) -> Vec<Undoable>, Command "list_undo";
+    pub ListUndo(Option<String>) -> Vec<Undoable>, "undelete_list";
     /// Undoes a change.
-    pub Undelete(Undo) -> (), Command "undo";
+    pub Undelete(Undo) -> (), "undelete";
     /// Makes a change final.
-    pub Purge(UndoKey) -> (), Command "purge";
+    pub Purge(UndoKey) -> (), "purge";
     /// Lists the partitions that wait for a restore.
-    pub ListWaiting -> Vec<Waiting>, Command "list_waiting";
+    pub ListWaiting -> Vec<Waiting>, "restore_list";
     /// Lets those partitions continue from the bucket.
-    pub Restore(RestoreConsent) -> (), Command "restore";
+    pub Restore(RestoreConsent) -> (), "restore";
     /// Lists the finished rewinds whose stamp is above this one.
-    pub ListRewinds(i64) -> Rewinds, Command "list_rewinds";
+    pub ListRewinds(i64) -> Rewinds, "rewind_list";
     /// Moves the partitions that wait for these brokers to running ones. Returns them.
-    pub Abandon(LostBrokers) -> Vec<Waiting>, Command "abandon";
+    pub Abandon(LostBrokers) -> Vec<Waiting>, "restore_gone";
     /// Like [`Undelete`], but first deletes the topic that has the name.
-    pub Replace(Undo) -> (), Command "replace";
+    pub Replace(Undo) -> (), "undelete_replace";
     /// Lists the topics for which this broker accepts records that are past their retention, with their age in ms.
-    pub ListLateTopics -> BTreeMap<String, i64>, Command "list_late_topics";
+    pub ListLateTopics -> BTreeMap<String, i64>, "late_topic_list";
     /// Lists the topics that have too few replicas.
-    pub ListFragileTopics -> FragileTopics, Command "list_fragile_topics";
+    pub ListFragileTopics -> FragileTopics, "fragile_topic_list";
     /// Says what ACLs hide from the caller.
-    pub DescribeView -> View, Command "describe_view";
+    pub DescribeView -> View, "view";
     /// Tests new connections between the nodes, and returns one line for each cause of a failure.
-    pub SurveyLinks -> Vec<String>, Command "survey_links";
+    pub SurveyLinks -> Vec<String>, "link_survey";
     /// Takes a cut.
-    pub TakeCut -> TakenCut, Command "take_cut";
+    pub TakeCut -> TakenCut, "cut";
     /// Lists the kept cuts.
-    pub ListKeptCuts -> Vec<KeptCut>, Command "list_kept_cuts";
+    pub ListKeptCuts -> Vec<KeptCut>, "cut_list";
     /// Removes a kept cut.
-    pub PurgeCut(u64) -> (), Command "purge_cut";
+    pub PurgeCut(u64) -> (), "cut_purge";
     /// Makes the leader upload records now.
-    pub StartUpload(Upload) -> Vec<Uploading>, Command "upload";
+    pub StartUpload(Upload) -> Vec<Uploading>, "upload";
     /// Asks the leader for the progress of such an upload.
-    pub DescribeUpload(Upload) -> Vec<Uploading>, Command "describe_upload";
+    pub DescribeUpload(Upload) -> Vec<Uploading>, "upload_status";
     /// Makes the leader check and repair a table.
-    pub StartRepair(RepairTable) -> Vec<Repairing>, Command "repair_table";
+    pub StartRepair(RepairTable) -> Vec<Repairing>, "repair_table";
     /// Asks the leader for the progress of such a repair.
-    pub DescribeRepair(RepairTable) -> Vec<Repairing>, Command "describe_repair";
+    pub DescribeRepair(RepairTable) -> Vec<Repairing>, "repair_table_status";
     /// Asks the leader for the query of a table's current state.
-    pub CurrentState(StateRequest) -> Vec<StateQuery>, Command "current_state";
+    pub CurrentState(StateRequest) -> Vec<StateQuery>, "current_state";
     /// Estimates the fees of a topic's table, if it has one.
-    pub EstimateTable(String) -> Option<TableCost>, Command "estimate_table";
+    pub EstimateTable(String) -> Option<TableCost>, "table_cost";
     /// Estimates the fees that a `max.compaction.lag.ms` causes, if they are worth a mention.
-    pub EstimateLag(Lag) -> Option<LagCost>, Command "estimate_lag";
+    pub EstimateLag(Lag) -> Option<LagCost>, "lag_cost";
     /// Executes a subcommand of `strandline import`.
-    pub Import(Box<import_messages::Command>) -> import_messages::Report, Command "import";
+    pub Import(Box<import_messages::Command>) -> import_messages::Report, "import";
 
     /// Moves all replicas off the broker. Repeating it is safe, as for the next three.
-    pub Drain(BrokerId) -> (), BalancerCommand "drain";
+    pub Drain(BrokerId) -> (), "drain";
     /// Ends the broker's drain.
-    pub Undrain(BrokerId) -> (), BalancerCommand "undrain";
+    pub Undrain(BrokerId) -> (), "undrain";
     /// Requests that the cluster is balanced.
-    pub Balance -> (), BalancerCommand "balance";
+    pub Balance -> (), "balance";
     /// Withdraws that request.
-    pub CancelBalance -> (), BalancerCommand "cancel_balance";
+    pub CancelBalance -> (), "balance_cancel";
     /// Returns the plan for the current drains.
-    pub PlanDrain -> Report, BalancerQuery "drain";
+    pub PlanDrain -> Report, "drain_plan";
     /// Returns the plan that balances the cluster.
-    pub PlanBalance -> Report, BalancerQuery "balance";
+    pub PlanBalance -> Report, "balance_plan";
 }
 
 /// The content of [`Undelete`].

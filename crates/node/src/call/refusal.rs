@@ -19,9 +19,8 @@ pub enum Refusal {
     /// The call did not run, because a quota pauses the console's user for this many ms.
     #[error("a quota pauses the user for {0} ms")]
     Throttled(u64),
-    /// The broker's version lacks the call. Released commands expect exactly this text.
+    /// The broker lacks the call. Release 0.6.0 expects exactly this text.
     #[error("the broker does not know this request")]
-    #[serde(skip)]
     TooOld,
     /// A handler's failure with Kafka's code. The sender gets one of the first three variants.
     #[error("{1}")]
@@ -32,6 +31,10 @@ pub enum Refusal {
 /// Returns the refusal for a failure that may pass.
 pub fn unavailable(error: impl std::fmt::Display) -> Refusal {
     Refusal::Unavailable(error.to_string())
+}
+
+pub(super) fn undecodable() -> Refusal {
+    Refusal::Invalid("the broker's reply cannot be decoded".to_owned())
 }
 
 impl Refusal {

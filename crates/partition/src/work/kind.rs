@@ -1,6 +1,8 @@
 //! The kinds of background work, and how each reacts to failures. Rules: S-5.
 
-use strandline_types::TopicId;
+use std::time::Duration;
+
+use strandline_types::{BackoffOptions, TopicId};
 
 /// Identifies a partition. A recreated topic has different keys.
 pub type Key = (TopicId, i32);
@@ -70,7 +72,7 @@ impl Kind {
 
     /// Returns the pause after that failure, in ms. It doubles with each, and `random` varies it by 20 %.
     pub(super) fn backoff_ms(self, attempts: u32, is_permanent: bool, random: u32) -> i64 {
-        let (first_ms, max_ms): (i64, i64) = match self {
+        let (first_ms, max_ms) = match self {
             Self::Tiering | Self::Listing | Self::Hiding | Self::Export => (500, 30_000),
             // Each attempt downloads the whole chain.
             Self::Compaction if is_permanent => (1000, 3_600_000),
@@ -82,8 +84,13 @@ impl Kind {
             // The partition lacks a replica in the meantime.
             Self::Restart => (500, 5000),
         };
-        let wait_ms = (first_ms << attempts.saturating_sub(1).min(20)).min(max_ms);
-        wait_ms * i64::from(800 + random % 401) / 1000
+        let options = BackoffOptions {
+            base: Duration::from_millis(first_ms),
+            max: Duration::from_millis(max_ms),
+            jitter: 0.2,
+        };
+        let delay = options.jittered_delay(attempts, f64::from(random % 401) / 400.0);
+        delay.as_millis() as i64
     }
 
     /// Returns the wait after which a queued job goes first, so that old backlogs cannot block it for long.

@@ -154,8 +154,7 @@ fn put_text(text: &str, bytes: &mut Vec<u8>) {
 /// Reads a string. Rejects control characters so that the string is safe to log.
 fn take_text(bytes: &mut &[u8], max_bytes: usize) -> Result<String, Malformed> {
     let length = usize::from(bytes.try_get_u16().map_err(|_| Malformed)?);
-    let (text, rest) = bytes.split_at_checked(length).ok_or(Malformed)?;
-    *bytes = rest;
+    let text = bytes.split_off(..length).ok_or(Malformed)?;
     let text = std::str::from_utf8(text).map_err(|_| Malformed)?;
     if length > max_bytes || text.contains(char::is_control) {
         return Err(Malformed);

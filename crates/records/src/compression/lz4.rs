@@ -9,6 +9,7 @@
 
 use std::hash::Hasher as _;
 
+use bytes::Buf;
 use lz4_flex::block::{decompress_into, decompress_into_with_dict};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use twox_hash::XxHash32;
@@ -78,9 +79,7 @@ impl<'a> Decoder<'a> {
         };
         let mut content_size = None;
         if flags & FLAG_CONTENT_SIZE != 0 {
-            let (size, after) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
-            content_size = Some(u64::from_le_bytes(*size));
-            rest = after;
+            content_size = Some(rest.try_get_u64_le().map_err(|_| truncated())?);
         }
         let described = after_magic.len() - rest.len();
         let (&checksum, rest) = rest.split_first().ok_or_else(truncated)?;
@@ -115,11 +114,10 @@ impl<'a> Decoder<'a> {
         if size > self.block_bytes {
             return Err(corrupt("a block exceeds the frame's maximum block size"));
         }
-        let (block, rest) = self
+        let block = self
             .rest
-            .split_at_checked(size)
+            .split_off(..size)
             .ok_or_else(|| corrupt("a block is truncated"))?;
-        self.rest = rest;
         if self.block_checksums && self.take_u32()? != XxHash32::oneshot(SEED, block) {
             return Err(corrupt("a block's checksum is wrong"));
         }
@@ -128,12 +126,9 @@ impl<'a> Decoder<'a> {
     }
 
     fn take_u32(&mut self) -> Result<u32, CodecError> {
-        let (word, rest) = self
-            .rest
-            .split_first_chunk()
-            .ok_or_else(|| corrupt("the frame has no end mark"))?;
-        self.rest = rest;
-        Ok(u32::from_le_bytes(*word))
+        self.rest
+            .try_get_u32_le()
+            .map_err(|_| corrupt("the frame has no end mark"))
     }
 
     fn read_block(

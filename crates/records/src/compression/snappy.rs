@@ -4,6 +4,8 @@
 
 use std::io;
 
+use bytes::Buf;
+
 use crate::compression::buffer::Buffer;
 use crate::compression::decoding::{CodecError, corrupt};
 
@@ -88,10 +90,8 @@ impl<'a> Decoder<'a> {
             return Ok(None);
         }
         let truncated = || corrupt("a block is truncated");
-        let (size, rest) = self.rest.split_first_chunk::<4>().ok_or_else(truncated)?;
-        let size = u32::from_be_bytes(*size) as usize;
-        let (block, rest) = rest.split_at_checked(size).ok_or_else(truncated)?;
-        self.rest = rest;
+        let size = self.rest.try_get_u32().map_err(|_| truncated())?;
+        let block = self.rest.split_off(..size as usize).ok_or_else(truncated)?;
         Ok(Some(block))
     }
 }

@@ -1,7 +1,7 @@
 //! Reads the first fields of a record.
 
 use crate::error::RecordFault;
-use crate::varint::Cursor;
+use crate::varint::{take_varint, take_varlong};
 
 /// The first fields of a record as they are written.
 #[derive(Clone, Copy)]
@@ -16,23 +16,23 @@ pub(crate) struct RawHead {
 impl RawHead {
     #[inline]
     pub(super) fn read(bytes: &[u8]) -> Result<(Self, HeadSize), RecordFault> {
-        let mut cursor = Cursor::new(bytes);
-        let length = cursor.varint()?;
+        let mut rest = bytes;
+        let length = take_varint(&mut rest)?;
         if length < 0 {
             return Err(RecordFault::Length(length));
         }
-        let length_field = cursor.used();
+        let length_field = bytes.len() - rest.len();
         let head = Self {
             length,
-            attributes: cursor.byte()?,
-            timestamp_delta: cursor.varlong()?,
-            offset_delta: cursor.varint()?,
+            attributes: *rest.split_off_first().ok_or(RecordFault::Truncated)?,
+            timestamp_delta: take_varlong(&mut rest)?,
+            offset_delta: take_varint(&mut rest)?,
         };
         Ok((
             head,
             HeadSize {
                 length_field,
-                all: cursor.used(),
+                all: bytes.len() - rest.len(),
             },
         ))
     }

@@ -46,7 +46,8 @@ impl ReplayOptions {
             ));
         }
         let read = |path: &Path| {
-            let text = strandline_env::text::read_file(path).map_err(|error| error.to_string());
+            let text =
+                strandline_env::text::read_commented_file(path).map_err(|error| error.to_string());
             let acls = text.and_then(|text| rules::parse(&text));
             acls.map_err(|why| {
                 ReplayError::Refused(format!("cannot use --acls {}: {why}", path.display()))

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use apache_avro::reader::datum::GenericDatumReader;
 use serde::de::{DeserializeSeed, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use strandline_records::read_varlong;
+use strandline_records::take_varlong;
 use strandline_types::Scalar;
 use uuid::Uuid;
 
@@ -262,11 +262,10 @@ fn of_bytes(node: &Node, bytes: Vec<u8>) -> Result<Datum<'static>, Undecodable> 
         (Node::Decimal { scale, .. }, _) => Datum::decimal(&bytes, *scale as i64),
         (Node::BigDecimal, _) => {
             let split = || {
-                let (length, used) = read_varlong(&bytes).ok()?;
-                let (unscaled, rest) = bytes
-                    .get(used..)?
-                    .split_at_checked(length.try_into().ok()?)?;
-                Some((unscaled, read_varlong(rest).ok()?.0))
+                let mut rest = &bytes[..];
+                let length = usize::try_from(take_varlong(&mut rest).ok()?).ok()?;
+                let unscaled = rest.split_off(..length)?;
+                Some((unscaled, take_varlong(&mut rest).ok()?))
             };
             let (unscaled, scale) =
                 split().ok_or_else(|| Undecodable::new("a big-decimal is incomplete"))?;

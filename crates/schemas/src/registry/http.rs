@@ -1,14 +1,13 @@
 //! Sends requests to the servers of a registry. Errors contain no URL, because it may have a password.
 
-use std::error::Error;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use reqwest::{Client, RequestBuilder, Url, redirect};
+use reqwest::{Client, RequestBuilder, Url};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use strandline_env::{Clock, USER_AGENT};
+use strandline_env::{Clock, Redirects, http_client, http_error_text};
 
 use crate::limits::MAX_SOURCE_BYTES;
 
@@ -122,13 +121,10 @@ impl Http {
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
         }
-        // A redirect must not pass the credentials to another server.
         let build = || {
-            Client::builder()
-                .redirect(redirect::Policy::none())
-                .user_agent(USER_AGENT)
+            http_client(Redirects::Return)
                 .build()
-                .map_err(causes)
+                .map_err(http_error_text)
         };
         let request = self
             .client
@@ -163,14 +159,14 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
     let mut response = request
         .send()
         .await
-        .map_err(|error| outage(causes(error)))?;
+        .map_err(|error| outage(http_error_text(error)))?;
     let status = response.status();
     let mut body = Vec::new();
     while body.len() <= MAX_SOURCE_BYTES
         && let Some(chunk) = response
             .chunk()
             .await
-            .map_err(|error| outage(causes(error)))?
+            .map_err(|error| outage(http_error_text(error)))?
     {
         body.extend_from_slice(&chunk);
     }
@@ -199,12 +195,6 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
         ))),
         _ => Err(outage(format!("it responded with {status}"))),
     }
-}
-
-fn causes(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let chain = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
-    Vec::from_iter(chain.map(ToString::to_string)).join(": ")
 }
 
 fn refused(why: impl ToString) -> Failure {

@@ -5,6 +5,7 @@
 use std::fmt;
 
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
+use bytes::Buf;
 use x509_parser::der_parser::parse_der;
 
 use crate::tls::error::StoreError;
@@ -12,7 +13,6 @@ use crate::tls::pem;
 
 const KEY_ENTRY: u32 = 1;
 const TRUSTED_ENTRY: u32 = 2;
-const CREATION_TIME_BYTES: usize = 8;
 /// The format puts this text between the password and the contents.
 const DIGEST_TEXT: &[u8] = b"Mighty Aphrodite";
 
@@ -39,7 +39,7 @@ impl<'a> JavaKeyStore<'a> {
         let (signed, digest) = contents
             .split_last_chunk::<SHA1_OUTPUT_LEN>()
             .ok_or(StoreError::DamagedJks)?;
-        let store = Self::read(Input(signed)).ok_or(StoreError::DamagedJks)?;
+        let store = Self::read(signed).ok_or(StoreError::DamagedJks)?;
         if !password.is_empty() && sha1(&[&utf16(password), DIGEST_TEXT, signed]) != digest {
             return Err(StoreError::StorePassword);
         }
@@ -62,29 +62,30 @@ impl<'a> JavaKeyStore<'a> {
         certificates_pem(self.trusted.iter().chain(of_keys).copied())
     }
 
-    fn read(mut input: Input<'a>) -> Option<Self> {
+    fn read(signed: &'a [u8]) -> Option<Self> {
+        let mut rest = signed.strip_prefix(&Self::MAGIC)?;
         // Version 1 is from before Java 1.2.
-        (input.take(Self::MAGIC.len())? == Self::MAGIC && input.number()? == 2).then_some(())?;
+        (rest.try_get_u32().ok()? == 2).then_some(())?;
         let mut store = Self {
             keys: Vec::new(),
             trusted: Vec::new(),
         };
-        for _ in 0..input.number()? {
-            let kind = input.number()?;
-            let _alias = input.text()?;
-            input.take(CREATION_TIME_BYTES)?;
+        for _ in 0..rest.try_get_u32().ok()? {
+            let kind = rest.try_get_u32().ok()?;
+            let _alias = take_text(&mut rest)?;
+            let _created_ms = rest.try_get_i64().ok()?;
             match kind {
                 KEY_ENTRY => {
-                    let encrypted = input.bytes()?;
-                    let chain = (0..input.number()?).map(|_| input.certificate());
+                    let encrypted = take_bytes(&mut rest)?;
+                    let chain = (0..rest.try_get_u32().ok()?).map(|_| take_certificate(&mut rest));
                     let chain = chain.collect::<Option<_>>()?;
                     store.keys.push(KeyEntry { encrypted, chain });
                 }
-                TRUSTED_ENTRY => store.trusted.push(input.certificate()?),
+                TRUSTED_ENTRY => store.trusted.push(take_certificate(&mut rest)?),
                 _ => return None,
             }
         }
-        input.0.is_empty().then_some(store)
+        rest.is_empty().then_some(store)
     }
 }
 
@@ -95,32 +96,19 @@ impl fmt::Debug for JavaKeyStore<'_> {
     }
 }
 
-/// The unread bytes of a file.
-struct Input<'a>(&'a [u8]);
+fn take_text<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = usize::from(rest.try_get_u16().ok()?);
+    rest.split_off(..length)
+}
 
-impl<'a> Input<'a> {
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        self.0.split_off(..length)
-    }
+fn take_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = rest.try_get_u32().ok()? as usize;
+    rest.split_off(..length)
+}
 
-    fn number(&mut self) -> Option<u32> {
-        Some(u32::from_be_bytes(self.take(4)?.try_into().ok()?))
-    }
-
-    fn text(&mut self) -> Option<&'a [u8]> {
-        let length = u16::from_be_bytes(self.take(2)?.try_into().ok()?);
-        self.take(length.into())
-    }
-
-    fn bytes(&mut self) -> Option<&'a [u8]> {
-        let length = self.number()?;
-        self.take(length.try_into().ok()?)
-    }
-
-    fn certificate(&mut self) -> Option<&'a [u8]> {
-        let _type = self.text()?;
-        self.bytes()
-    }
+fn take_certificate<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let _type = take_text(rest)?;
+    take_bytes(rest)
 }
 
 /// The encrypted data has a salt, the key under a stream of SHA-1 digests, and a digest of the key.

@@ -12,9 +12,9 @@ use crate::tls::pkcs12;
 
 const BEGIN: &str = "-----BEGIN ";
 
-/// Returns the contents as text if they contain a PEM block.
+/// Returns the contents as text if they contain a PEM block. Base64 refuses a replaced character in a block.
 pub(super) fn as_text(contents: &[u8]) -> Option<String> {
-    let text = strandline_env::text::read(contents).ok();
+    let text = strandline_env::text::read_lossy(contents).ok();
     text.filter(|text| text.contains(BEGIN))
 }
 

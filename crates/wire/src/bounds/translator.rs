@@ -4,11 +4,11 @@
 //! of the target alone their [`Substitute`]. At most one of the two versions is flexible, so no
 //! tagged field carries over.
 
-use bytes::BufMut;
+use bytes::{Buf, BufMut};
 use strandline_types::varint;
 
-use super::cursor::Cursor;
 use super::schema::{Element, Field, Kind, Struct, Substitute};
+use super::take::{take_bytes, take_varint};
 use crate::api::ServedApi;
 use crate::error::BodyFault;
 
@@ -49,7 +49,7 @@ pub(super) fn translate(
     out: &mut Vec<u8>,
 ) -> Result<(), BodyFault> {
     let mut translator = Translator {
-        cursor: Cursor::new(body),
+        rest: body,
         source,
         target,
         out,
@@ -65,7 +65,7 @@ enum Width {
 }
 
 struct Translator<'a> {
-    cursor: Cursor<'a>,
+    rest: &'a [u8],
     source: Layout,
     target: Layout,
     out: &'a mut Vec<u8>,
@@ -101,7 +101,7 @@ impl Translator<'_> {
             Kind::Array(element, _) => self.copy_array(element),
             Kind::Struct(inner) => self.fields(inner),
             Kind::OptionalStruct(inner) => {
-                let marker = self.cursor.int8()?;
+                let marker = self.rest.try_get_i8()?;
                 self.out.put_i8(marker);
                 match marker {
                     1 => self.fields(inner),
@@ -128,16 +128,16 @@ impl Translator<'_> {
     }
 
     fn copy_bytes(&mut self, count: usize) -> Result<(), BodyFault> {
-        self.out.put_slice(self.cursor.take(count)?);
+        self.out.put_slice(take_bytes(&mut self.rest, count)?);
         Ok(())
     }
 
     /// Copies a length, and returns it. Returns 0 for null.
     fn copy_length(&mut self, width: Width) -> Result<usize, BodyFault> {
         let length = match (self.source.is_flexible, width) {
-            (true, _) => self.cursor.varint()?.cast_signed().wrapping_sub(1),
-            (false, Width::Int16) => i32::from(self.cursor.int16()?),
-            (false, Width::Int32) => self.cursor.int32()?,
+            (true, _) => take_varint(&mut self.rest)?.cast_signed().wrapping_sub(1),
+            (false, Width::Int16) => i32::from(self.rest.try_get_i16()?),
+            (false, Width::Int32) => self.rest.try_get_i32()?,
         };
         let count = usize::try_from(length).unwrap_or(0);
         match (self.target.is_flexible, width) {
@@ -164,10 +164,10 @@ impl Translator<'_> {
     }
 
     fn drop_tagged_fields(&mut self) -> Result<(), BodyFault> {
-        for _ in 0..self.cursor.varint()? {
-            let _number = self.cursor.varint()?;
-            let size = self.cursor.varint()?;
-            self.cursor.take(size as usize)?;
+        for _ in 0..take_varint(&mut self.rest)? {
+            let _number = take_varint(&mut self.rest)?;
+            let size = take_varint(&mut self.rest)?;
+            take_bytes(&mut self.rest, size as usize)?;
         }
         Ok(())
     }

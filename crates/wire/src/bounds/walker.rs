@@ -3,8 +3,10 @@
 //! The work is linear in the body size, because every array element takes at least one byte.
 //! Schemas are not recursive, so the sender cannot control the nesting depth.
 
-use super::cursor::Cursor;
+use bytes::Buf;
+
 use super::schema::{Element, Field, Kind, Null, Struct};
+use super::take::{take_bytes, take_varint};
 use crate::error::BodyFault;
 
 /// Maximum string length in bytes. Older protocol versions cannot encode longer strings (W-4).
@@ -27,7 +29,10 @@ pub(super) struct Limits {
 /// The state of validating one body.
 #[derive(Debug)]
 pub(super) struct Walker<'a> {
-    cursor: Cursor<'a>,
+    /// The unread bytes of the body, or of the current tagged field.
+    rest: &'a [u8],
+    /// The offset in the body at which `rest` ends.
+    end: usize,
     version: i16,
     is_flexible: bool,
     /// Bytes that the decoder will allocate for the fields read so far.
@@ -41,9 +46,9 @@ pub(super) struct Walker<'a> {
 
 impl<'a> Walker<'a> {
     pub(super) fn new(body: &'a [u8], version: i16, is_flexible: bool, limits: Limits) -> Self {
-        let cursor = Cursor::new(body);
         Self {
-            cursor,
+            rest: body,
+            end: body.len(),
             version,
             is_flexible,
             memory: 0,
@@ -60,7 +65,7 @@ impl<'a> Walker<'a> {
 
     /// Returns the current offset in the body.
     pub(super) fn position(&self) -> usize {
-        self.cursor.position()
+        self.end.saturating_sub(self.rest.len())
     }
 
     /// Validates the body and returns the bytes that decoding will allocate.
@@ -87,15 +92,15 @@ impl<'a> Walker<'a> {
     fn check_field(&mut self, field: &Field) -> Result<(), BodyFault> {
         self.field = field.name;
         match field.kind {
-            Kind::Fixed(size) => self.cursor.take(size).map(drop),
+            Kind::Fixed(size) => take_bytes(&mut self.rest, size).map(drop),
             Kind::String(null) => self.string(null),
             Kind::Bytes(null) => match self.length32(null)? {
-                Some(length) => self.cursor.take(length).map(drop),
+                Some(length) => take_bytes(&mut self.rest, length).map(drop),
                 None => Ok(()),
             },
             Kind::Array(element, null) => self.array(element, null, field.response),
             Kind::Struct(inner) => self.fields(inner),
-            Kind::OptionalStruct(inner) => match self.cursor.int8()? {
+            Kind::OptionalStruct(inner) => match self.rest.try_get_i8()? {
                 -1 => Ok(()),
                 1 => self.fields(inner),
                 marker => Err(BodyFault::StructMarker(marker)),
@@ -107,7 +112,7 @@ impl<'a> Walker<'a> {
         let length = if self.is_flexible {
             self.compact_length(null)?
         } else {
-            length(i32::from(self.cursor.int16()?), null)?
+            length(i32::from(self.rest.try_get_i16()?), null)?
         };
         let Some(length) = length else {
             return Ok(());
@@ -115,7 +120,7 @@ impl<'a> Walker<'a> {
         if length > MAX_STRING_BYTES {
             return Err(BodyFault::StringLength(length));
         }
-        let text = self.cursor.take(length)?;
+        let text = take_bytes(&mut self.rest, length)?;
         std::str::from_utf8(text)
             .map(drop)
             .map_err(|_| BodyFault::NotUtf8)
@@ -130,16 +135,16 @@ impl<'a> Walker<'a> {
         }
         let extent = element.extent(self.version, self.is_flexible);
         let least = count.saturating_mul(extent.least.max(1));
-        if least > self.cursor.left() {
+        if least > self.rest.len() {
             return Err(BodyFault::Truncated {
                 needed: least,
-                left: self.cursor.left(),
+                left: self.rest.len(),
             });
         }
         self.charge(count.saturating_mul(element.memory()))?;
         self.charge_response(count.saturating_mul(response))?;
         if extent.is_fixed {
-            return self.cursor.take(least).map(drop);
+            return take_bytes(&mut self.rest, least).map(drop);
         }
         for _ in 0..count {
             match element {
@@ -152,25 +157,23 @@ impl<'a> Walker<'a> {
     }
 
     fn tagged_fields(&mut self, schema: &'static Struct) -> Result<(), BodyFault> {
-        let count = self.cursor.varint()?;
+        let count = take_varint(&mut self.rest)?;
         let mut previous = None;
         let mut cost = FIRST_TAG_BYTES;
         for _ in 0..count {
-            let number = self.cursor.varint()?;
+            let number = take_varint(&mut self.rest)?;
             if previous >= Some(number) {
                 return Err(BodyFault::TagOrder(number));
             }
             previous = Some(number);
-            let size = self.cursor.varint()? as usize;
+            let size = take_varint(&mut self.rest)? as usize;
             match schema.tags.iter().find(|tag| tag.number == number) {
                 Some(tag) if tag.field.is_in(self.version) => {
-                    let outer = self.cursor.enter(size)?;
-                    self.check_field(&tag.field)?;
-                    self.cursor.leave(outer)?;
+                    self.tagged_field(&tag.field, size)?
                 }
                 Some(_) => return Err(BodyFault::TagVersion(number)),
                 None => {
-                    self.cursor.take(size)?;
+                    take_bytes(&mut self.rest, size)?;
                     self.charge(cost)?;
                     cost = NEXT_TAG_BYTES;
                 }
@@ -179,17 +182,32 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
+    /// Validates a field that must have exactly `size` bytes.
+    fn tagged_field(&mut self, field: &Field, size: usize) -> Result<(), BodyFault> {
+        let mut after = self.rest;
+        self.rest = take_bytes(&mut after, size)?;
+        let end = self.end;
+        self.end = end.saturating_sub(after.len());
+        self.check_field(field)?;
+        if !self.rest.is_empty() {
+            return Err(BodyFault::LeftOver(self.rest.len()));
+        }
+        self.rest = after;
+        self.end = end;
+        Ok(())
+    }
+
     /// Reads the length of an array or a bytes field.
     fn length32(&mut self, null: Null) -> Result<Option<usize>, BodyFault> {
         if self.is_flexible {
             self.compact_length(null)
         } else {
-            length(self.cursor.int32()?, null)
+            length(self.rest.try_get_i32()?, null)
         }
     }
 
     fn compact_length(&mut self, null: Null) -> Result<Option<usize>, BodyFault> {
-        match self.cursor.varint()?.checked_sub(1) {
+        match take_varint(&mut self.rest)?.checked_sub(1) {
             Some(length) => Ok(Some(length as usize)),
             None if null == Null::Allowed => Ok(None),
             None => Err(BodyFault::Null),

@@ -13,7 +13,7 @@ use crate::tidy::finding::Finding;
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
 const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
     ("types", &[]),
-    ("env", &[]),
+    ("env", &["types"]),
     ("records", &["types"]),
     ("config", &["types"]),
     ("telemetry", &[]),
@@ -279,8 +279,12 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.
-const RESTRICTED: [(&str, &[&str]); 14] = [
+const RESTRICTED: [(&str, &[&str]); 18] = [
     ("apache-avro", &["schemas", "lake"]),
+    ("aws-config", &["bucket"]),
+    ("aws-credential-types", &["bucket"]),
+    ("aws-smithy-runtime-api", &["bucket"]),
+    ("aws-types", &["bucket"]),
     ("prost-reflect", &["schemas"]),
     ("protox", &["schemas"]),
     ("kafka-protocol", &["wire"]),

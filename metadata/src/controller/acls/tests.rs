@@ -1,5 +1,4 @@
 use super::*;
-use crate::controller::features::gate;
 use crate::tests::fixtures::{CLUSTER, acl, with_acls};
 
 fn any() -> AclFilter {
@@ -92,14 +91,6 @@ fn a_request_changes_a_limited_number_of_acls() {
     assert!(delete(&image, &vec![any(); MAX_RECORDS_PER_USER_OP / 2 + 1]).is_err());
     let many = vec![acl("a User:a * +Read"); MAX_RECORDS_PER_USER_OP + 1];
     assert!(create(&image, &many).is_err());
-}
-
-#[test]
-fn acls_need_metadata_version_1() {
-    let image = Image::empty(CLUSTER);
-    let gated = gate(&image, create(&image, &[acl("a User:a * +Read")]));
-    let error = RequestError::MetadataVersionTooLow { required: 1 };
-    assert_eq!(gated, Err(error));
 }
 
 #[test]

@@ -1,6 +1,5 @@
 use super::*;
 use crate::controller::cluster::tests::registration;
-use crate::controller::features::gate;
 use crate::controller::reassignments::{NewReplicas, Reassign, reassign};
 use crate::record::{BalanceRecord, UnregisterBrokerRecord};
 use crate::tests::fixtures::{CLUSTER, Validator, apply, brokers, new_topic, with_topic};
@@ -12,6 +11,12 @@ fn only(count: i32) -> Image {
         broker_epoch: 0,
     };
     apply(&brokers(count), &[Record::UnregisterBroker(fenced)])
+}
+
+fn at_floor(image: &Image) -> Image {
+    let mut level = Vec::new();
+    floor::lift(&mut level);
+    apply(image, &level)
 }
 
 fn draining(image: &Image, id: i32) -> Image {
@@ -66,13 +71,6 @@ fn a_drain_outlasts_restarts_and_snapshots() {
 }
 
 #[test]
-fn a_drain_needs_the_raised_metadata_version() {
-    let image = only(2);
-    let too_low = RequestError::MetadataVersionTooLow { required: 1 };
-    assert_eq!(gate(&image, set(&image, BrokerId(0), true)), Err(too_low));
-}
-
-#[test]
 fn cordoned_and_draining_brokers_get_no_new_replicas() {
     let image = cordoned(&draining(&only(4), 0), 1);
     let image = with_topic(&image, new_topic("a", 8, 2));
@@ -103,13 +101,14 @@ fn a_removed_broker_leaves_no_drain_or_cordon() {
 #[test]
 fn a_broker_with_replicas_is_not_removed() {
     let image = fenced(&with_topic(&only(2), new_topic("a", 2, 2)), 0);
+    assert!(refusal(&image, 0).ends_with("start it, or an empty node with node.id=0"));
     assert_eq!(
-        refusal(&image, 0),
+        refusal(&at_floor(&image), 0),
         "cannot unregister broker 0: it still holds 2 replicas, such as a-0: run 'strandline drain 0' first"
     );
     let single = fenced(&with_topic(&only(1), new_topic("a", 1, 1)), 0);
     assert_eq!(
-        refusal(&single, 0),
+        refusal(&at_floor(&single), 0),
         "cannot unregister broker 0: it has the last in-sync replica of a-0: run 'strandline drain 0' while the broker is running"
     );
 }
@@ -131,7 +130,7 @@ fn an_unregistered_broker_does_not_count_as_a_complete_replica() {
     let image = fenced(&fenced(&with_topic(&only(2), new_topic("a", 1, 2)), 0), 1);
     let (records, ()) = cluster::unregister(&image, BrokerId(1), &Validator).unwrap();
     assert_eq!(
-        refusal(&apply(&image, &records), 0),
+        refusal(&at_floor(&apply(&image, &records)), 0),
         "cannot unregister broker 0: it has the last in-sync replica of a-0: run 'strandline drain 0' while the broker is running"
     );
 }

@@ -4,11 +4,7 @@ use super::*;
 use crate::controller::cluster::tests::registration;
 use crate::controller::partitions::{AlterPartition, Election};
 use crate::controller::topics::CreateTopics;
-use crate::error::RequestError;
-use crate::record::{
-    BrokerHealth, FeatureLevelRecord, HISTORY_LEVEL, METADATA_VERSION, decode_records,
-    encode_records,
-};
+use crate::record::{BrokerHealth, decode_records, encode_records};
 use crate::requests::{AlterPartitions, ElectLeaders, FenceBroker, Request};
 use crate::tests::fixtures::{Validator, apply, brokers, new_topic, with_topic};
 
@@ -28,10 +24,8 @@ const NO_BUCKET: BrokerHealth = BrokerHealth {
 };
 
 /// Returns three brokers, and the topic `a` with a partition that broker 0, 1 and 2 leads.
-fn cluster_at(level: i16) -> Image {
-    let name = METADATA_VERSION.to_owned();
-    let feature = Record::FeatureLevel(FeatureLevelRecord { name, level });
-    with_topic(&apply(&brokers(3), &[feature]), new_topic("a", 3, 3))
+fn three_brokers() -> Image {
+    with_topic(&brokers(3), new_topic("a", 3, 3))
 }
 
 fn after(image: &Image, request: impl Request) -> Image {
@@ -107,7 +101,7 @@ fn expanded(image: &Image) -> Image {
 //
 #[test]
 fn a_full_broker_gets_its_work_back_only_after_it_has_healed() {
-    let full = reported(&cluster_at(HISTORY_LEVEL), 0, FULL);
+    let full = reported(&three_brokers(), 0, FULL);
     assert_eq!(work(&full, "a", 0), (0, 0));
     assert_eq!(full.cluster().exporter(), Some(BrokerId(1)));
     assert_eq!(work(&after(&expanded(&full), preferred()), "a", 0), (0, 0));
@@ -119,7 +113,7 @@ fn a_full_broker_gets_its_work_back_only_after_it_has_healed() {
 
 #[test]
 fn no_election_chooses_a_broker_without_the_bucket_over_a_healthy_one() {
-    let image = reported(&cluster_at(HISTORY_LEVEL), 0, NO_BUCKET);
+    let image = reported(&three_brokers(), 0, NO_BUCKET);
     assert_eq!(work(&image, "a", 0), (0, 3));
     let (records, _) = preferred().into_any().decide(&image, &Validator).unwrap();
     assert_eq!(records, []);
@@ -144,14 +138,14 @@ fn new_topics_avoid_an_unhealthy_broker() {
         default_num_partitions: 1,
         default_replication_factor: 1,
     };
-    let image = after(&reported(&cluster_at(HISTORY_LEVEL), 1, FULL), request);
+    let image = after(&reported(&three_brokers(), 1, FULL), request);
     assert_eq!(work(&image, "one", 1), (0, 0));
     assert_eq!(work(&image, "three", 1), (0, 0));
 }
 
 #[test]
 fn only_the_partitions_on_a_bad_disk_move() {
-    let image = cluster_at(HISTORY_LEVEL);
+    let image = three_brokers();
     let topic = image.topics().by_name("a").unwrap();
     let leader = topic.partitions()[0].leader.unwrap().0;
     let on_bad_disks = Some(BTreeSet::from([(topic.id(), 1)]));
@@ -168,14 +162,13 @@ fn only_the_partitions_on_a_bad_disk_move() {
 
 #[test]
 fn health_survives_a_snapshot_but_not_a_restart() {
-    let image = reported(&cluster_at(HISTORY_LEVEL), 0, FULL);
+    let image = reported(&three_brokers(), 0, FULL);
     let mut records = Vec::new();
     image.for_each_record(|record| records.push(record));
     let loaded = Image::empty("cluster").after(&records).unwrap();
     assert_eq!(loaded.cluster(), image.cluster());
 
-    let mut request = registration(0, 77);
-    request.features[0].name = METADATA_VERSION.to_owned();
+    let request = registration(0, 77);
     let (records, _) = cluster::register(&image, &request, &Validator).unwrap();
     let restarted = apply(&image, &records);
     assert_eq!(restarted.cluster().unhealthy().count(), 0);
@@ -183,20 +176,8 @@ fn health_survives_a_snapshot_but_not_a_restart() {
 }
 
 #[test]
-fn a_report_needs_the_feature_level() {
-    let image = cluster_at(HISTORY_LEVEL - 1);
-    let decided = report_of(&image, 0, FULL)
-        .into_any()
-        .decide(&image, &Validator);
-    assert!(matches!(
-        decided,
-        Err(RequestError::MetadataVersionTooLow { .. })
-    ));
-}
-
-#[test]
 fn a_repeated_hand_over_moves_nothing() {
-    let image = cluster_at(HISTORY_LEVEL);
+    let image = three_brokers();
     let topic = image.topics().by_name("a").unwrap();
     let partition = &topic.partitions()[0];
     let request = |successor: usize| HandOver {

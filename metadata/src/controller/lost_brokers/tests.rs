@@ -5,7 +5,7 @@ use strandline_types::TopicId;
 use super::*;
 use crate::controller::reassignments::{NewReplicas, Reassign, reassign};
 use crate::controller::topics::{NewPartitions, create_partitions};
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, PartitionRecord, TopicRecord};
+use crate::record::{PartitionRecord, TopicRecord};
 use crate::tests::fixtures::{CLUSTER, apply, brokers, register};
 use crate::{decode_records, encode_records};
 
@@ -16,10 +16,8 @@ fn ids(ids: &[i32]) -> BrokerList {
 }
 
 /// Returns a cluster of two that has given up broker 100, which had the only complete replica of three.
-fn restored(level: i16) -> Image {
-    let name = METADATA_VERSION.to_owned();
+fn restored() -> Image {
     let records = [
-        Record::FeatureLevel(FeatureLevelRecord { name, level }),
         Record::Topic(TopicRecord {
             name: strandline_types::TopicName::new("t").unwrap(),
             topic_id: TOPIC,
@@ -74,7 +72,7 @@ fn moved(image: &Image, target: &[i32]) -> Image {
 
 #[test]
 fn the_lack_survives_a_snapshot_and_applies_to_new_partitions() {
-    let image = Image::empty(CLUSTER).after(&restored(4).records()).unwrap();
+    let image = Image::empty(CLUSTER).after(&restored().records()).unwrap();
     assert_eq!(counts(&image, 0), (2, 3));
     let more = NewPartitions {
         name: "t".to_owned(),
@@ -96,15 +94,10 @@ fn the_lack_ends_with_the_replica_or_by_the_choice_of_another_number() {
         (&[0, 1], (2, 2)),
         (&[0], (1, 1)),
     ] {
-        assert_eq!(counts(&moved(&restored(4), target), 0), expected);
+        assert_eq!(counts(&moved(&restored(), target), 0), expected);
     }
-    let lowered = moved(&moved(&restored(4), &[0, 1, 2]), &[0, 1]);
+    let lowered = moved(&moved(&restored(), &[0, 1, 2]), &[0, 1]);
     assert_eq!(counts(&lowered, 0), (2, 2));
-}
-
-#[test]
-fn a_cluster_that_can_return_to_an_older_release_records_nothing() {
-    assert_eq!(counts(&restored(3), 0), (2, 2));
 }
 
 #[test]
@@ -113,5 +106,4 @@ fn the_stored_record_stays_readable() {
     let records = [Record::IntendedReplicas(TOPIC, 1, 3)];
     assert_eq!(decode_records(&sample).unwrap(), records);
     assert_eq!(encode_records(&records), sample);
-    assert_eq!(records[0].required_level(), 4);
 }

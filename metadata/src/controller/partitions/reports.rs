@@ -7,7 +7,6 @@ use strandline_types::{BrokerId, Offset, TopicId};
 
 use crate::controller::partitions::ReplicaEnd;
 use crate::image::Image;
-use crate::record::{METADATA_VERSION, REWIND_LEVEL};
 
 /// An automatic unclean election stops waiting for silent replicas once another has repeated its
 /// report this often. A replica reports every second, unless its log is offline.
@@ -64,10 +63,8 @@ pub(super) fn current_reports(
             reports.is_overdue |= report.repeats >= MAX_REPEATS && image.cluster().is_alive(*from);
         }
     }
-    if image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
-        for ((id, index), reports) in &mut known {
-            reports.rank_trimmed(image.rewind_history().lowest_end_after(*id, *index, 0));
-        }
+    for ((id, index), reports) in &mut known {
+        reports.rank_trimmed(image.rewind_history().lowest_end_after(*id, *index, 0));
     }
     known
 }

@@ -1,5 +1,4 @@
 use super::*;
-use crate::controller::features;
 use crate::record::{decode_records, encode_records};
 use crate::tests::fixtures::{apply, brokers};
 
@@ -128,14 +127,9 @@ fn an_invalid_entry_changes_nothing_and_fails_alone() {
 }
 
 #[test]
-fn validation_writes_nothing_and_an_old_metadata_version_rejects_quotas() {
+fn validation_writes_nothing() {
     let image = brokers(1);
     let mut request = request(vec![entry("user", &[(BYTES, Some(1.0))])]);
-    let too_low = RequestError::MetadataVersionTooLow { required: 1 };
-    assert_eq!(
-        features::gate(&image, alter(&image, &request)),
-        Err(too_low)
-    );
     request.validate_only = true;
     assert_eq!(alter(&image, &request), Ok((Vec::new(), vec![Ok(())])));
 }

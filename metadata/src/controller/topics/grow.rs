@@ -92,7 +92,7 @@ pub(crate) fn added_partitions(
     };
     let intended = topic.intended_replicas();
     let lacks = (current..new.count)
-        .filter_map(|index| record_of_lack(image, topic.id(), index, factor, intended));
+        .filter_map(|index| record_of_lack(topic.id(), index, factor, intended));
     let records = new_partitions(image, topic.id(), current, replicas).chain(lacks);
     let records = Vec::from_iter(records);
     check_record_limit(records.len(), room)?;

@@ -115,7 +115,7 @@ impl Growth {
                 let alive = holders.iter().copied().find(|id| cluster.is_alive(*id));
                 let leader = alive.or(holders.first().copied());
                 let intended = model.intended_replicas();
-                let lack = record_of_lack(image, self.topic_id, index, replicas.len(), intended)
+                let lack = record_of_lack(self.topic_id, index, replicas.len(), intended)
                     .filter(|_| model.lacks_replicas());
                 let partition = Record::Partition(PartitionRecord {
                     leader,

@@ -14,8 +14,7 @@ use crate::controller::{ConfigValidator, Decision};
 use crate::image::retention::POLICY;
 use crate::image::{ConfigMap, Image, PartitionImage, TopicImage, retention};
 use crate::record::{
-    ConfigResource, ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION,
-    REWIND_LEVEL, Record, RetentionHoldRecord, UndoWindow,
+    ConfigResource, ConfigResourceType, KeptTopicRecord, Record, RetentionHoldRecord, UndoWindow,
 };
 
 /// The id of a compacted topic's copy is that topic's id, XORed with a multiple of this number.
@@ -50,9 +49,7 @@ pub(crate) fn keep<T>(
         }
     }
     let is_affected = has_new_defaults || !removed.is_empty() || !altered.is_empty();
-    let can_keep =
-        image.bucket().is_some() && image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
-    let window = (is_affected && can_keep).then(|| validator.undo_window());
+    let window = (is_affected && image.bucket().is_some()).then(|| validator.undo_window());
     let Some(window) = window.flatten() else {
         return Ok((records, reply));
     };
@@ -127,26 +124,17 @@ fn lowered_of_deleted(change: &Change<'_>, kept: &KeptTopicRecord) -> Option<Rec
     }))
 }
 
-fn can_rewind(image: &Image) -> bool {
-    image.features().level(METADATA_VERSION) >= REWIND_LEVEL
-}
-
 fn deleted(image: &Image, topic: &TopicImage, window: UndoWindow, by: &str) -> KeptTopicRecord {
-    let mut record = kept(image, topic, window);
-    if can_rewind(image) {
-        let complete = |partition: &PartitionImage| {
-            partition
-                .isr
-                .iter()
-                .chain(partition.eligible())
-                .copied()
-                .collect()
-        };
-        record.holders = topic.partitions().iter().map(complete).collect();
-        by.clone_into(&mut record.deleted_by);
-        record.import = topic.import().map(|copy| Box::new((**copy).clone()));
+    let complete = |partition: &PartitionImage| {
+        let holders = partition.isr.iter().chain(partition.eligible());
+        holders.copied().collect()
+    };
+    KeptTopicRecord {
+        holders: topic.partitions().iter().map(complete).collect(),
+        deleted_by: by.to_owned(),
+        import: topic.import().map(|copy| Box::new((**copy).clone())),
+        ..kept(image, topic, window)
     }
-    record
 }
 
 fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecord {
@@ -169,7 +157,7 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
         holders: Vec::new(),
         deleted_by: String::new(),
         import: None,
-        had_acls: can_rewind(image) && image.acls().covers(Resource::topic(topic.name())),
+        had_acls: image.acls().covers(Resource::topic(topic.name())),
     }
 }
 
@@ -178,8 +166,7 @@ fn lowered(change: &Change<'_>, topic: &TopicImage) -> Option<Record> {
     let old = change.before.configs().topic(topic.name());
     let new = change.after.configs().topic(topic.name());
     let previous = retention::of_topic(old, change.old_default);
-    let starts_compaction = can_rewind(change.before)
-        && !retention::has_policy(old, "compact")
+    let starts_compaction = !retention::has_policy(old, "compact")
         && retention::has_policy(new, "compact")
         && new.is_some_and(|own| own.contains_key(TIERED_COMPACTION));
     if !starts_compaction && !retention::of_topic(new, change.new_default).is_shorter_than(previous)

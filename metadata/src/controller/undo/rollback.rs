@@ -9,8 +9,7 @@ use strandline_types::{BrokerId, Retention, TIERED_COMPACTION, TopicId};
 use crate::image::retention::{self, POLICY};
 use crate::image::{ConfigMap, Image};
 use crate::record::{
-    ConfigRecord, ConfigResource, HISTORY_LEVEL, METADATA_VERSION, Record, RetentionHoldRecord,
-    UndoKey, UndoWindow,
+    ConfigRecord, ConfigResource, Record, RetentionHoldRecord, UndoKey, UndoWindow,
 };
 
 const RETENTION_MS: &str = "retention.ms";
@@ -168,8 +167,7 @@ impl Comparison<'_> {
         // The cleaner of a disk would drop the tombstones of the records in the bucket.
         let compacts_in_wrong_place = older.is_compacted()
             && !older.own.contains_key(TIERED_COMPACTION)
-            && newer.own.contains_key(TIERED_COMPACTION)
-            && older.image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
+            && newer.own.contains_key(TIERED_COMPACTION);
         let mut changes = Vec::new();
         if deletes || compacts_in_wrong_place {
             changes.push((TIERING, "true".to_owned()));
@@ -323,6 +321,5 @@ pub(super) fn hold_all(image: &Image, window: UndoWindow) -> Vec<Record> {
             })
         })
     });
-    let can_hold = image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
-    holds.filter(|_| can_hold).collect()
+    holds.collect()
 }

@@ -9,9 +9,8 @@ use super::*;
 use crate::controller::{ConfigValidator, ReplicaRules};
 use crate::image::{ConfigMap, ConfigsImage};
 use crate::record::{
-    BrokerDefaultsRecord, BrokerRetentionRecord, BucketRecord, FeatureLevelRecord,
-    METADATA_VERSION, RegisterBrokerRecord, RemoveTopicRecord, UndoWindow, decode_records,
-    encode_records,
+    BrokerDefaultsRecord, BrokerRetentionRecord, BucketRecord, RegisterBrokerRecord,
+    RemoveTopicRecord, UndoWindow, decode_records, encode_records,
 };
 
 const ID: TopicId = TopicId(Uuid::from_u128(7 << 64));
@@ -72,15 +71,11 @@ fn topic(name: &str, topic_id: TopicId) -> [Record; 2] {
 }
 
 /// Two brokers that keep records for 1,000 ms, and the topic `t`.
-fn cluster(level: i16) -> Image {
-    let name = METADATA_VERSION.to_owned();
-    let mut records = vec![
-        Record::FeatureLevel(FeatureLevelRecord { name, level }),
-        Record::Bucket(BucketRecord {
-            id: Uuid::nil(),
-            url: String::new(),
-        }),
-    ];
+fn cluster() -> Image {
+    let mut records = vec![Record::Bucket(BucketRecord {
+        id: Uuid::nil(),
+        url: String::new(),
+    })];
     for id in [1, 2] {
         records.push(Record::RegisterBroker(RegisterBrokerRecord {
             broker_id: BrokerId(id),
@@ -130,7 +125,7 @@ fn hide(image: &Image, offset: i64) -> Image {
 // H-2
 #[test]
 fn the_default_falls_only_with_the_last_broker_and_can_then_be_undone() {
-    let image = change(&cluster(2), vec![default(1, 10)]);
+    let image = change(&cluster(), vec![default(1, 10)]);
     assert_eq!(image.default_retention().unwrap().ms, 1000);
     assert!(image.undo().hold(ID).is_none());
     let image = hide(&hide(&change(&image, vec![default(2, 10)]), 50), 40);
@@ -145,7 +140,7 @@ fn the_default_falls_only_with_the_last_broker_and_can_then_be_undone() {
 fn a_second_lowering_keeps_the_first_retention_and_a_purge_is_final() {
     let lower =
         |image: &Image, ms: &str| change(image, vec![set("t", "retention.ms", ms.to_owned())]);
-    let image = hide(&lower(&lower(&cluster(2), "100"), "10"), 5);
+    let image = hide(&lower(&lower(&cluster(), "100"), "10"), 5);
     assert_eq!(image.undo().hold(ID).unwrap().record.previous.ms, 1000);
     let keys = vec![UndoKey::Retention(ID)];
     let early = undo(&image, Undo::Purged(keys.clone())).unwrap();
@@ -165,7 +160,7 @@ fn a_second_lowering_keeps_the_first_retention_and_a_purge_is_final() {
 fn a_topic_under_another_name_loses_the_name_of_its_table() {
     let setting = "strandline.table.iceberg.name";
     let image = delete(&change(
-        &cluster(3),
+        &cluster(),
         vec![set("t", setting, "orders".to_owned())],
     ));
     for (name, has_name) in [("t", true), ("back", false)] {
@@ -185,7 +180,7 @@ fn a_topic_under_another_name_loses_the_name_of_its_table() {
 #[test]
 fn a_deleted_topic_returns_with_its_id_and_settings_under_a_free_name() {
     let image = delete(&change(
-        &cluster(2),
+        &cluster(),
         vec![set("t", "segment.ms", "5".to_owned())],
     ));
     let image = change(&image, topic("t", TopicId::random()).into());
@@ -208,7 +203,7 @@ fn a_deleted_topic_returns_with_its_id_and_settings_under_a_free_name() {
 fn a_compacted_topic_is_kept_as_a_copy() {
     let policy = |text: &str| vec![set("t", "cleanup.policy", text.to_owned())];
     let image = change(
-        &change(&cluster(2), policy("compact")),
+        &change(&cluster(), policy("compact")),
         policy("compact,delete"),
     );
     let copy = image.undo().topics().next().unwrap();
@@ -217,11 +212,6 @@ fn a_compacted_topic_is_kept_as_a_copy() {
         copy.configs
             .contains(&("retention.ms".to_owned(), "-1".to_owned()))
     );
-}
-
-#[test]
-fn nothing_is_kept_below_the_feature_level() {
-    assert!(delete(&cluster(1)).undo().topic(ID).is_none());
 }
 
 fn rewind(image: &Image, end_offset: i64, report: Option<crate::RewindReport>) -> Image {
@@ -245,7 +235,7 @@ fn rewind(image: &Image, end_offset: i64, report: Option<crate::RewindReport>) -
 // H-10
 #[test]
 fn a_rewind_applies_to_older_progress_until_its_topic_is_purged() {
-    let image = rewind(&cluster(3), 10, None);
+    let image = rewind(&cluster(), 10, None);
     // The leader's markers have extended the log.
     let image = delete(&rewind(&image, 12, Some(Default::default())));
     let kept = image.undo().topic(ID).unwrap();
@@ -294,7 +284,7 @@ fn older_metadata_keeps_what_newer_metadata_has_kept() {
         );
         image.configs().topic("t")?["retention.ms"].parse().ok()
     };
-    let first = cluster(3);
+    let first = cluster();
     let raised = with(&first, "5000");
     let lowered = with(&first, "10");
     assert_eq!(merged(&first, &raised), Some(5000));
@@ -333,7 +323,7 @@ fn exposed_to(kind: RemovalKind, record: Record) -> Image {
         ],
         _ => Vec::new(),
     };
-    let exposed = cluster(3).after(&needed).unwrap();
+    let exposed = cluster().after(&needed).unwrap();
     exposed.after(&[record]).unwrap()
 }
 
@@ -374,7 +364,7 @@ fn older_metadata_takes_back_every_defined_removal() {
             _ => assert_eq!(found[name], change.safe, "{change}"),
         }
         assert!(corrections(&safe, &lossy).is_empty(), "{change}");
-        // A backup can be from before the level was raised. A refused correction would end the start.
+        // A backup can be from before the last raise of the level. A refused correction would end the start.
         for (name, value) in found {
             assert_eq!(set("t", &name, value).required_level(), 0, "{change}");
         }
@@ -415,7 +405,7 @@ fn a_longer_minimum_lag_takes_the_maximum_along_only_if_it_must() {
             set("t", "min.compaction.lag.ms", min.to_owned()),
             set("t", "max.compaction.lag.ms", max.to_owned()),
         ];
-        cluster(3).after(&records).unwrap()
+        cluster().after(&records).unwrap()
     };
     let older = lags("0", "50");
     let max_after = |newer| corrections(&older, &newer).remove("max.compaction.lag.ms");
@@ -425,6 +415,6 @@ fn a_longer_minimum_lag_takes_the_maximum_along_only_if_it_must() {
 
 #[test]
 fn a_topic_without_compaction_needs_no_later_compaction_settings() {
-    let newer = cluster(3).after(&[cluster_default("log.cleaner.min.compaction.lag.ms", "5")]);
-    assert!(corrections(&cluster(3), &newer.unwrap()).is_empty());
+    let newer = cluster().after(&[cluster_default("log.cleaner.min.compaction.lag.ms", "5")]);
+    assert!(corrections(&cluster(), &newer.unwrap()).is_empty());
 }

@@ -97,7 +97,8 @@ async fn a_node_starts_no_election_until_its_timers_are_enabled() {
     let elects = |m: &openraft::RaftMetrics<TypeConfig>| m.current_term > term;
     let wait = node.raft.wait(Some(Duration::from_millis(300)));
     assert!(wait.metrics(elects, "an election").await.is_err());
-    node.enable_timers();
+    node.enable_heartbeats();
+    node.set_may_stand(true);
     let wait = node.raft.wait(Some(START_TIMEOUT));
     wait.metrics(elects, "an election").await.unwrap();
     node.shutdown().await;

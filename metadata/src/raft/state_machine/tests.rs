@@ -120,7 +120,7 @@ async fn a_snapshot_that_cannot_be_written_is_tried_again() {
     std::fs::rename(dir.path(), &away).unwrap();
     let build = builder.build_snapshot();
     let mut build = std::pin::pin!(build);
-    let half = FIRST_SNAPSHOT_WAIT / 2;
+    let half = SNAPSHOT_BACKOFF.base / 2;
     assert!(tokio::time::timeout(half, &mut build).await.is_err());
     std::fs::rename(&away, dir.path()).unwrap();
     let snapshot = build.await.unwrap();

@@ -3,6 +3,8 @@
 //! A frame consists of a CRC-32C, the length, the sequence number, the synced sequence number, the
 //! kind and the body. Integers are little-endian.
 
+use bytes::Buf;
+
 /// Size of the frame header in bytes.
 pub(crate) const FRAME_HEADER_LEN: usize = 25;
 
@@ -58,49 +60,33 @@ pub(crate) fn parse_frame(bytes: &[u8]) -> Parsed<'_> {
     if bytes.is_empty() {
         return Parsed::End;
     }
-    let Some((crc, rest)) = bytes.split_first_chunk::<4>() else {
-        return Parsed::Bad(SHORT);
+    let Some((mut header, body)) = bytes.split_at_checked(FRAME_HEADER_LEN) else {
+        return Parsed::Bad("the file ends inside the header of a frame");
     };
-    let Some((len, fields)) = rest.split_first_chunk::<4>() else {
-        return Parsed::Bad(SHORT);
-    };
-    let Some((seq, fields)) = fields.split_first_chunk::<8>() else {
-        return Parsed::Bad(SHORT);
-    };
-    let Some((synced, fields)) = fields.split_first_chunk::<8>() else {
-        return Parsed::Bad(SHORT);
-    };
-    let Some((kind, body)) = fields.split_first() else {
-        return Parsed::Bad(SHORT);
-    };
-    let len = u32::from_le_bytes(*len) as usize;
+    let crc = header.get_u32_le();
+    let len = header.get_u32_le() as usize;
     if len > MAX_BODY_LEN {
         return Parsed::Bad("the frame length exceeds the limit");
     }
     let Some(body) = body.get(..len) else {
         return Parsed::Bad("the file ends inside a frame");
     };
-    let covered = rest.get(..FRAME_HEADER_LEN - 4 + len).unwrap_or_default();
-    if crc32c::crc32c(covered) != u32::from_le_bytes(*crc) {
+    let covered = bytes.get(4..FRAME_HEADER_LEN + len).unwrap_or_default();
+    if crc32c::crc32c(covered) != crc {
         return Parsed::Bad("the checksum of the frame is wrong");
     }
     let frame = Frame {
-        seq: u64::from_le_bytes(*seq),
-        synced: u64::from_le_bytes(*synced),
-        kind: *kind,
+        seq: header.get_u64_le(),
+        synced: header.get_u64_le(),
+        kind: header.get_u8(),
         body,
     };
     Parsed::Frame(frame, FRAME_HEADER_LEN + len)
 }
 
-const SHORT: &str = "the file ends inside the header of a frame";
-
 /// Reads the sequence number at the start of `bytes` without validating the frame.
 pub(crate) fn peek_seq(bytes: &[u8]) -> Option<u64> {
-    bytes
-        .get(8..16)
-        .and_then(|seq| seq.try_into().ok())
-        .map(u64::from_le_bytes)
+    bytes.get(8..)?.try_get_u64_le().ok()
 }
 
 #[cfg(test)]

@@ -180,7 +180,6 @@ mod tests {
         ];
         assert_eq!(encode_records(&records), sample);
         assert_eq!(decode_records(&sample).unwrap(), records);
-        assert!(records.iter().all(|record| record.required_level() == 2));
     }
 
     #[test]
@@ -206,7 +205,6 @@ mod tests {
         assert_eq!(topic.doubted, [(2, 5)].into());
         assert_eq!(kept.import.as_ref(), Some(topic));
         assert_eq!(encode_records(&records), sample);
-        assert!(records.iter().all(|record| record.required_level() == 3));
     }
 
     #[test]
@@ -238,6 +236,5 @@ mod tests {
         );
         assert_eq!((topic.is_exact, &topic.skipped), (true, &[(2, 5)].into()));
         assert_eq!(encode_records(&records), sample);
-        assert!(records.iter().all(|record| record.required_level() == 3));
     }
 }

@@ -171,7 +171,6 @@ fn bytes_of_level_2_stay_as_they_are() {
     ];
     assert_eq!(decode_records(&level_2_sample()).unwrap(), records);
     assert_eq!(encode_records(&records), level_2_sample());
-    assert!(records.iter().all(|record| record.required_level() == 2));
 }
 
 #[test]
@@ -217,7 +216,6 @@ fn the_level_3_sample_opens() {
     let sample = records.concat().concat();
     let records = decode_records(&sample).unwrap();
     assert_eq!(encode_records(&records), sample);
-    assert!(records.iter().all(|record| record.required_level() == 3));
     let image = brokers(2).after(&records[..6]).unwrap();
     let id = TopicId(uuid::Uuid::from_bytes(id));
     assert!(image.broker_defaults()["k"].contains("v"));
@@ -255,7 +253,7 @@ fn the_samples_of_a_deleted_copy_keep_their_bytes() {
     for (size, version, rest) in [(72, 0, &[][..]), (76, 1, &[1, 1, 4, 10])] {
         let sample = [&[0xee, 0x07, 2, size][..], &topic, &[version], &copy, rest].concat();
         let records = decode_records(&sample).unwrap();
-        let [record @ Record::KeptTopic(kept)] = &records[..] else {
+        let [Record::KeptTopic(kept)] = &records[..] else {
             panic!("{records:?}");
         };
         let import = kept.import.as_ref().unwrap();
@@ -263,7 +261,6 @@ fn the_samples_of_a_deleted_copy_keep_their_bytes() {
         assert_eq!((import.since_ms, &import.starts[..]), (5, &[7][..]));
         assert_eq!((import.is_cancelled, import.is_exact), (true, version == 1));
         assert_eq!(import.skipped.get(&2), (version == 1).then_some(&5));
-        assert_eq!(record.required_level(), 3);
         assert_eq!(encode_records(&records), sample);
     }
     // Version 3 stands for a topic that had ACLs, and says whether an import follows.

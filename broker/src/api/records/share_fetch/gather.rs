@@ -219,7 +219,7 @@ impl Gather<'_> {
             return None;
         }
         let visible = Reader::of(&queue.partition).visible(self.member.settings.isolation_level);
-        let hidden = queue.hidden(&self.member.context.broker.image());
+        let hidden = queue.hidden();
         let next = queue.with(|machine| {
             machine.limits = self.member.limits;
             machine.follow_start(hidden);

@@ -161,7 +161,7 @@ impl Leader<'_> {
             let offsets = first_unread::encode_offsets(question.offsets.iter().copied());
             partition.with_unknown_tagged_field(FIRST_UNREAD_TAG, offsets)
         });
-        // A broker of an older version ignores the field.
+        // The leader ignores the field until it knows this broker's registration.
         let results = |response: Option<ListOffsetsPartitionResponse>| {
             let field = response?.unknown_tagged_fields.remove(&FIRST_UNREAD_TAG)?;
             Some(first_unread::decode_results(&field))

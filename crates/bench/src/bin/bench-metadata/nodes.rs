@@ -9,7 +9,8 @@ use strandline_bench::Outcome;
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     BrokerRegistration, ClusterOptions, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
-    Listener, Metadata, MetadataOptions, ReplicaRules, RequestError,
+    LATEST_METADATA_VERSION, Listener, METADATA_VERSION, Metadata, MetadataOptions, ReplicaRules,
+    RequestError, SupportedFeature,
 };
 use strandline_types::{BrokerId, SecurityProtocol, VoterAddress};
 use tokio::net::TcpListener;
@@ -43,6 +44,7 @@ impl Layout {
         let tasks = Tasks::new();
         let mut options = MetadataOptions::new(self.dir(id), id, Arc::new(AnyConfig));
         options.snapshot_entries = SNAPSHOT_ENTRIES;
+        options.bootstrap_features = vec![(METADATA_VERSION.to_owned(), LATEST_METADATA_VERSION)];
         let cluster = ClusterOptions {
             voters: self.voters.clone(),
             listener,
@@ -71,7 +73,11 @@ impl Node {
             listeners: listeners(address),
             rack: Some(format!("zone-{}", id.0 % 3)),
             log_dirs: vec![strandline_env::random_uuid()],
-            features: Vec::new(),
+            features: vec![SupportedFeature {
+                name: METADATA_VERSION.to_owned(),
+                min: 0,
+                max: LATEST_METADATA_VERSION,
+            }],
             fenced: false,
             last_epoch: -1,
             vouches_for: Vec::new(),

@@ -1,228 +1,239 @@
-//! Reads keys, roles and settings from the AWS profile files, which the `object_store` crate does
-//! not read.
+//! Finds the source of credentials and the roles that an AWS profile names. `aws-config` parses the files.
+//!
+//! The library's own provider for profiles would skip a missing or unreadable profile, and ignore
+//! `mfa_serial` and `duration_seconds`.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use aws_config::profile::{Profile as Section, ProfileSet};
+use aws_types::os_shim_internal::{Env, Fs};
+use futures::FutureExt;
+
+use super::source::{self, Kind, Source};
+use crate::environment::Environment;
+use crate::error::full_message;
 use crate::options::Role;
 
-/// The settings of one profile.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Profile {
-    /// `None` if the profile names no credentials. The error says why they cannot be used.
-    pub(crate) source: Result<Option<Source>, String>,
-    pub(crate) region: Option<String>,
-    pub(crate) ca_bundle: Option<String>,
-    pub(crate) use_fips_endpoint: bool,
-}
-
-/// Where a profile's credentials come from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Source {
-    Keys(Keys),
-    /// A role, and the source of the credentials that assume it.
-    Role(Role, Box<Source>),
-    /// A role, and the file with the token that assumes it.
-    WebIdentity(Role, String),
-    Environment,
-    Container,
-    Instance,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Keys {
-    pub(crate) id: String,
-    pub(crate) secret: String,
-    pub(crate) token: Option<String>,
-}
-
-impl Source {
-    /// Returns the source at the start of a chain of roles.
-    pub(crate) fn root(&self) -> &Self {
-        match self {
-            Self::Role(_, base) => base.root(),
-            other => other,
-        }
-    }
-}
-
-type Values = HashMap<String, String>;
-
+/// The variable that names each file, and the file's usual name in `~/.aws`.
+const FILES: [(&str, &str); 2] = [
+    ("AWS_CONFIG_FILE", "config"),
+    (CREDENTIALS_FILE, "credentials"),
+];
+const CREDENTIALS_FILE: &str = "AWS_SHARED_CREDENTIALS_FILE";
+/// The settings with the same meaning as a variable.
+const VARIABLES: [(&str, &str); 6] = [
+    ("aws_access_key_id", source::KEY_ID),
+    ("aws_secret_access_key", source::SECRET_KEY),
+    ("aws_session_token", source::SESSION_TOKEN),
+    ("web_identity_token_file", source::WEB_TOKEN_FILE),
+    ("role_arn", source::ROLE),
+    ("role_session_name", source::SESSION_NAME),
+];
 /// These need a person or another program.
 const UNSUPPORTED: [&str; 4] = [
     "credential_process",
-    "mfa_serial",
+    "login_session",
     "sso_session",
     "sso_start_url",
 ];
 /// A longer chain of roles is a cycle.
 const MAX_ROLES: usize = 8;
 
-/// Reads the profile named by `AWS_PROFILE` (or `default`) from the credentials and config files,
-/// if they exist.
-pub(crate) fn load(env: impl Fn(&str) -> Option<String>) -> Profile {
-    let name = env("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
-    let files = files(env);
-    let read =
-        |name: &str| -> Values { files.iter().flat_map(|path| section(path, name)).collect() };
-    let mut values = read(&name);
-    Profile {
-        source: source_of(&name, &read, 0),
-        region: values.remove("region"),
-        ca_bundle: values.remove("ca_bundle"),
-        use_fips_endpoint: values
-            .remove("use_fips_endpoint")
-            .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+/// The profile that `AWS_PROFILE` names, or `default`.
+#[derive(Default)]
+pub(super) struct Profile {
+    all: ProfileSet,
+    /// Why the library may have dropped a section of this profile.
+    misnamed_section: Option<String>,
+}
+
+impl Profile {
+    /// Reads those files that exist.
+    pub(super) fn load(env: &Environment) -> Result<Self, String> {
+        let mut variables = env.select(&["AWS_PROFILE"]);
+        let selected = env.get("AWS_PROFILE");
+        let selected = selected.as_deref().unwrap_or("default");
+        let mut texts = HashMap::new();
+        let mut misnamed_section = None;
+        for (variable, name) in FILES {
+            if let Some(path) = path_of(env, variable, name).filter(|path| is_present(path)) {
+                let text = strandline_env::text::read_commented_file(&path)
+                    .map_err(|error| format!("cannot read the AWS profiles in {path}: {error}"))?;
+                let advice = advice_on_headers(&text, variable == CREDENTIALS_FILE, selected);
+                let found = advice.map(|advice| format!("in {path}, {advice}"));
+                misnamed_section = misnamed_section.or(found);
+                variables.insert(variable.to_owned(), path.clone());
+                texts.insert(path, text);
+            }
+        }
+        let files = Fs::from_map(texts);
+        let all =
+            aws_config::profile::load(&files, &Env::from(variables), &Default::default(), None)
+                .now_or_never()
+                .ok_or("cannot parse the AWS profiles without waiting")?
+                .map_err(|error| full_message(&error).replace("\n ", ""))?;
+        Ok(Self {
+            all,
+            misnamed_section,
+        })
+    }
+
+    pub(super) fn get(&self, setting: &str) -> Option<String> {
+        self.all.get(setting).map(str::to_owned)
+    }
+
+    /// Returns `None` if the profile names no credentials. The error says why they cannot be used.
+    pub(super) fn source(&self, env: &Environment) -> Result<Option<Source>, String> {
+        let name = self.all.selected_profile();
+        let is_blank = match self.all.get_profile(name) {
+            Some(section) => !names_credentials(section),
+            None => name == "default",
+        };
+        if is_blank {
+            return match &self.misnamed_section {
+                Some(cause) => Err(format!("cannot use the AWS profile '{name}': {cause}")),
+                None => Ok(None),
+            };
+        }
+        let mut source = self
+            .source_of(name, env, 0)
+            .map_err(|cause| format!("cannot use the AWS profile '{name}': {cause}"))?;
+        source.profile = Some(name.to_owned());
+        Ok(Some(source))
+    }
+
+    /// `depth` is the number of roles that depend on this profile.
+    fn source_of(&self, name: &str, env: &Environment, depth: usize) -> Result<Source, String> {
+        let section = self.all.get_profile(name);
+        let section = section.ok_or_else(|| format!("'{name}' does not exist"))?;
+        let has = |setting: &str| section.get(setting).is_some();
+        let own: Environment = VARIABLES
+            .into_iter()
+            .filter_map(|(setting, variable)| Some((variable, section.get(setting)?)))
+            .collect();
+        let keys = Source::new(Kind::ProfileKeys, &own);
+        // As in the SDKs, a source profile's keys win over its own role. So a profile can be its own source.
+        if depth > 0 && keys.is_ok() {
+            return keys;
+        }
+        // Only the assumption of a role asks for the code.
+        let mfa = has("role_arn").then_some("mfa_serial");
+        if let Some(setting) = UNSUPPORTED.into_iter().chain(mfa).find(|each| has(each)) {
+            return Err(format!(
+                "'{name}' uses {setting}, which is not supported: use keys, a role, web identity or the instance's role, and select a profile without it with AWS_PROFILE"
+            ));
+        }
+        let Some(arn) = section.get("role_arn") else {
+            return keys.map_err(|_| {
+                format!("'{name}' needs aws_access_key_id and aws_secret_access_key, or role_arn")
+            });
+        };
+        if has("web_identity_token_file") {
+            return Source::new(Kind::WebIdentity, &own);
+        }
+        let mut source = match (
+            section.get("source_profile"),
+            section.get("credential_source"),
+        ) {
+            (Some(_), None) if depth >= MAX_ROLES => {
+                Err(format!("the source_profile of '{name}' is part of a cycle"))
+            }
+            (Some(base), None) => self.source_of(base, env, depth + 1),
+            (None, Some("Environment")) => Source::new(Kind::Keys, env),
+            (None, Some("EcsContainer")) => Source::new(Kind::Container, env),
+            (None, Some("Ec2InstanceMetadata")) => Source::new(Kind::Instance, env),
+            _ => Err(format!(
+                "'{name}' has role_arn, so it needs exactly one of source_profile, web_identity_token_file, and credential_source with Environment, EcsContainer or Ec2InstanceMetadata"
+            )),
+        }?;
+        source.roles.push(role(arn, section)?);
+        Ok(source)
     }
 }
 
-/// `depth` is the number of roles that depend on this profile.
-fn source_of(
-    name: &str,
-    read: &dyn Fn(&str) -> Values,
-    depth: usize,
-) -> Result<Option<Source>, String> {
-    let mut values = read(name);
-    let keys = keys_of(&values).map(Source::Keys);
-    // As in the SDKs, a source profile's keys win over its own role. So a profile can be its own source.
-    if depth > 0 && keys.is_some() {
-        return Ok(keys);
-    }
-    // Keys beside `mfa_serial` work without it. Only the assumption of a role asks for the code.
-    if !values.contains_key("role_arn") {
-        values.remove("mfa_serial");
-    }
-    if let Some(setting) = UNSUPPORTED.iter().find(|key| values.contains_key(**key)) {
-        return Err(format!(
-            "the AWS profile '{name}' uses {setting}, which is not supported: use keys, a role, web identity or the instance's role, and select a profile without it with AWS_PROFILE"
-        ));
-    }
-    let Some(arn) = values.remove("role_arn") else {
-        return Ok(keys);
+/// Says how to correct a header of the profile `name` whose section the library drops without an error.
+fn advice_on_headers(text: &str, is_credentials_file: bool, name: &str) -> Option<String> {
+    let has_header = |words: &[&str]| {
+        text.lines()
+            .filter_map(|line| line.trim_start().strip_prefix('[')?.split_once(']'))
+            .any(|(header, _)| header.split_whitespace().eq(words.iter().copied()))
     };
-    let role = Role {
-        arn,
-        external_id: values.remove("external_id"),
-        session_name: values.remove("role_session_name"),
-        duration_seconds: values.remove("duration_seconds"),
-    };
-    if let Some(token_file) = values.remove("web_identity_token_file") {
-        return Ok(Some(Source::WebIdentity(role, token_file)));
+    let has_plain = has_header(&[name]);
+    let has_prefixed = has_header(&["profile", name]);
+    if is_credentials_file {
+        has_prefixed.then(|| format!("write [{name}] in place of [profile {name}]"))
+    } else if name == "default" {
+        (has_plain && has_prefixed).then(|| "join [default] and [profile default]".to_owned())
+    } else {
+        has_plain.then(|| format!("write [profile {name}] in place of [{name}]"))
     }
-    let credential_source = values.get("credential_source").map(String::as_str);
-    let base = match (values.get("source_profile"), credential_source) {
-        (Some(_), None) if depth >= MAX_ROLES => {
-            return Err(format!(
-                "the source_profile of the AWS profile '{name}' is part of a cycle"
-            ));
-        }
-        (Some(base), None) => source_of(base, read, depth + 1)?.ok_or_else(|| {
-            format!("the AWS profile '{name}' has source_profile={base}, which has no credentials")
-        })?,
-        (None, Some("Environment")) => Source::Environment,
-        (None, Some("EcsContainer")) => Source::Container,
-        (None, Some("Ec2InstanceMetadata")) => Source::Instance,
-        _ => {
-            return Err(format!(
-                "the AWS profile '{name}' has role_arn, so it needs exactly one of source_profile, web_identity_token_file, and credential_source with Environment, EcsContainer or Ec2InstanceMetadata"
-            ));
-        }
-    };
-    Ok(Some(Source::Role(role, Box::new(base))))
 }
 
-fn keys_of(values: &Values) -> Option<Keys> {
-    Some(Keys {
-        id: values.get("aws_access_key_id")?.clone(),
-        secret: values.get("aws_secret_access_key")?.clone(),
-        token: values.get("aws_session_token").cloned(),
+fn names_credentials(section: &Section) -> bool {
+    VARIABLES
+        .into_iter()
+        .map(|(setting, _)| setting)
+        .filter(|setting| *setting != "role_session_name")
+        .chain(["source_profile", "credential_source"])
+        .chain(UNSUPPORTED)
+        .any(|setting| section.get(setting).is_some())
+}
+
+fn role(arn: &str, section: &Section) -> Result<Role, String> {
+    let seconds = section.get("duration_seconds").map(str::parse::<u16>);
+    let seconds = seconds
+        .transpose()
+        .map_err(|error| format!("the duration_seconds of '{}': {error}", section.name()))?;
+    Ok(Role {
+        arn: arn.to_owned(),
+        external_id: section.get("external_id").map(str::to_owned),
+        session_name: section.get("role_session_name").map(str::to_owned),
+        session_length: seconds.map(|seconds| Duration::from_secs(seconds.into())),
     })
 }
 
-/// Returns the paths of the config file and the credentials file. The values of the second one win.
-pub(crate) fn files(env: impl Fn(&str) -> Option<String>) -> Vec<PathBuf> {
-    let file =
-        |(variable, name)| env(variable).or_else(|| Some(format!("{}/.aws/{name}", env("HOME")?)));
-    let names = [
-        ("AWS_CONFIG_FILE", "config"),
-        ("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
-    ];
-    names
+/// Returns the paths of the files, which may not exist.
+pub(super) fn paths(env: &Environment) -> Vec<PathBuf> {
+    FILES
         .into_iter()
-        .filter_map(file)
+        .filter_map(|(variable, name)| path_of(env, variable, name))
         .map(PathBuf::from)
         .collect()
 }
 
-fn section(path: &Path, name: &str) -> HashMap<String, String> {
-    let Ok(text) = strandline_env::text::read_file(path) else {
-        return HashMap::new();
-    };
-    parse_section(&text, name)
-}
-
-/// Parses one profile. Its header is `[name]` in the credentials file, and `[profile name]` or
-/// `[default]` in the config file.
-fn parse_section(text: &str, name: &str) -> HashMap<String, String> {
-    let mut values = HashMap::new();
-    let mut inside = false;
-    for line in text.lines() {
-        let trimmed = line.trim();
-        if let Some(header) = trimmed
-            .strip_prefix('[')
-            .and_then(|rest| rest.strip_suffix(']'))
+/// Fails if the files were meant to give credentials, although the profile has none.
+pub(super) fn require_no_intent(env: &Environment) -> Result<(), String> {
+    for (variable, name) in FILES {
+        let Some(path) = path_of(env, variable, name) else {
+            continue;
+        };
+        let file = Path::new(&path);
+        if env.get(variable).is_some() && !is_present(&path) {
+            return Err(format!("cannot find {path}, which {variable} names"));
+        }
+        if let Err(error) = file.try_exists()
+            && file.parent().is_some_and(Path::is_dir)
         {
-            let header = header.trim();
-            inside = header.strip_prefix("profile ").map_or(header, str::trim) == name;
-        } else if inside
-            && !trimmed.starts_with(['#', ';'])
-            && !line.starts_with([' ', '\t'])
-            && let Some((key, value)) = trimmed.split_once('=')
-        {
-            values.insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
+            return Err(format!("cannot read the AWS profiles in {path}: {error}"));
         }
     }
-    values
+    // /dev/null is the usual way to turn the file off.
+    match env.get(CREDENTIALS_FILE) {
+        Some(path) if Path::new(&path).is_file() => Err(format!(
+            "{path}, which {CREDENTIALS_FILE} names, has no credentials for the selected profile: add them, or set AWS_PROFILE"
+        )),
+        Some(_) | None => Ok(()),
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+fn path_of(env: &Environment, variable: &str, name: &str) -> Option<String> {
+    env.get(variable)
+        .or_else(|| Some(format!("{}/.aws/{name}", env.get("HOME")?)))
+}
 
-    #[test]
-    fn the_named_profile_is_read_from_both_files() {
-        let dir = tempfile::tempdir().unwrap();
-        let credentials = dir.path().join("credentials");
-        let config = dir.path().join("config");
-        std::fs::write(
-            &credentials,
-            "[default]\naws_access_key_id = A\n\n[other]\naws_access_key_id=B\naws_secret_access_key = s=1\n",
-        )
-        .unwrap();
-        std::fs::write(
-            &config,
-            "[default]\nregion = one\n[profile other]\n# region = no\nregion = two\ns3 =\n  x = y\n",
-        )
-        .unwrap();
-        let load_as = |profile: Option<&str>| {
-            load(|variable| match variable {
-                "AWS_PROFILE" => profile.map(str::to_owned),
-                "AWS_SHARED_CREDENTIALS_FILE" => Some(credentials.display().to_string()),
-                "AWS_CONFIG_FILE" => Some(config.display().to_string()),
-                _ => None,
-            })
-        };
-        let other = load_as(Some("other"));
-        let keys = Keys {
-            id: "B".into(),
-            secret: "s=1".into(),
-            token: None,
-        };
-        assert_eq!(other.source, Ok(Some(Source::Keys(keys))));
-        assert_eq!(other.region.as_deref(), Some("two"));
-        let default = load_as(None);
-        assert_eq!(default.source, Ok(None));
-        assert_eq!(default.region.as_deref(), Some("one"));
-        assert_eq!(load_as(Some("none")).region, None);
-    }
+/// A service often may not enter its home directory.
+fn is_present(path: &str) -> bool {
+    Path::new(path).try_exists().unwrap_or(false)
 }

@@ -17,7 +17,7 @@ use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
-use crate::admin::user_text::{note, read_text};
+use crate::admin::user_text::{note, read_lossy_text};
 use crate::admin::visibility::{Sight, Subject, Visibility};
 use crate::exit::Output;
 use crate::progress::count;
@@ -63,8 +63,8 @@ pub struct ApplyOptions {
 }
 
 pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
-    let wanted =
-        file::parse(&read_text(&options.file)?).map_err(|mistakes| options.refusal(mistakes))?;
+    let wanted = file::parse(&read_lossy_text(&options.file)?)
+        .map_err(|mistakes| options.refusal(mistakes))?;
     for section in options
         .prune
         .iter()

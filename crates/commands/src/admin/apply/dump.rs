@@ -15,7 +15,7 @@ use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
-use crate::admin::user_text::{note, read_text};
+use crate::admin::user_text::{note, read_lossy_text};
 use crate::admin::visibility::{Subject, Visibility};
 use crate::exit::Output;
 
@@ -95,7 +95,7 @@ fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
     }
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let is_ours = |old: String| old.trim().is_empty() || file::parse(&old).is_ok();
-    if path.metadata().is_ok() && !read_text(&path).is_ok_and(is_ours) {
+    if path.metadata().is_ok() && !read_lossy_text(&path).is_ok_and(is_ours) {
         return Err(std::io::Error::other(
             "it exists and is no valid file for apply: delete it first",
         ));

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use serde::Serialize;
 use strandline_client::configs::Resource;
 use strandline_client::quotas::Entity;
+use strandline_config::CONSOLE_AUTO_ENABLE;
 use strandline_types::{Acl, PatternType, TopicId};
 
 use crate::admin::apply::removal;
@@ -71,8 +72,13 @@ impl<'a> Plan<'a> {
             let removes = |difference: &Difference| {
                 removal::of_default(live, &difference.name, difference.new.as_deref())
             };
+            // U-1: an upgrade stores this setting, so a file can lack it without meaning to open the console.
+            let opens_console = |difference: &Difference| {
+                difference.name == CONSOLE_AUTO_ENABLE && difference.new.is_none()
+            };
             let (late, early) = differences(settings, &live.cluster)
                 .into_iter()
+                .filter(|difference| !opens_console(difference))
                 .partition(|difference| removes(difference).is_some());
             for values in [early, late] {
                 plan.change(

@@ -75,6 +75,12 @@ fn a_mistake_names_its_line() {
         ("# nothing", 1, "empty"),
         ("acls: []\ntopics:", 2, "empty"),
         ("topics:\n a:\n\0 b:", 3, "NUL"),
+        (
+            "# \u{fffd}\nacls: # \u{fffd}\n- principal: Z\u{fffd}",
+            3,
+            "UTF-8",
+        ),
+        ("acls:\n- principal: |\n   # \u{fffd}", 2, "UTF-8"),
         ("topics:\n a:\n a:", 3, "already in line 2"),
         ("topics:\n a:\n  partitons: 1", 3, "partitions"),
         ("topics:\n a:\n  partitions: 1", 3, "cannot lose"),
@@ -195,6 +201,24 @@ fn a_higher_default_comes_before_the_topics_and_a_lower_one_after_them() {
             "settings of the cluster!"
         ]
     );
+}
+
+// U-1
+#[test]
+fn only_a_file_that_says_so_opens_the_console() {
+    let file = |settings: &str| format!("cluster: {{settings: {{{settings}}}}}");
+    let mut live = cluster(&file(
+        "strandline.console.auto.enable: false, max.connections: 9",
+    ));
+    live.cluster = live.brokers.remove(0);
+    for (settings, count) in [("", 1), ("strandline.console.auto.enable: true", 2)] {
+        let wanted = file::parse(&file(settings)).unwrap();
+        let plan = Plan::new(&wanted, &live, &[]);
+        assert_eq!(
+            plan.steps.iter().flat_map(|step| &step.values).count(),
+            count
+        );
+    }
 }
 
 #[test]

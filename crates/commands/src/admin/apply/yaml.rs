@@ -74,6 +74,7 @@ pub(super) fn parse(text: &str) -> Result<Node> {
         pending: &pending,
         anchors: HashMap::new(),
         bytes: 0,
+        has_replaced: text.contains(char::REPLACEMENT_CHARACTER),
     };
     let mut root = None;
     while let Some(node) = reader.next(0)? {
@@ -154,6 +155,8 @@ struct Reader<'a, I: Iterator<Item = char>> {
     /// Each with its bytes.
     anchors: HashMap<usize, (Rc<Value>, usize)>,
     bytes: usize,
+    /// Whether the text has U+FFFD, which stands for invalid bytes. Otherwise a value has it from an escape.
+    has_replaced: bool,
 }
 
 impl<'a, I: Iterator<Item = char>> Reader<'a, I> {
@@ -189,6 +192,13 @@ impl<'a, I: Iterator<Item = char>> Reader<'a, I> {
             }
             Event::Scalar(text, ScalarStyle::Plain, anchor, _) if text == "<<" => {
                 (Value::Merge, anchor)
+            }
+            Event::Scalar(text, ..)
+                if self.has_replaced && text.contains(char::REPLACEMENT_CHARACTER) =>
+            {
+                return Err(wrong(
+                    "the name or value that starts here is not UTF-8: save the file as UTF-8",
+                ));
             }
             Event::Scalar(text, ..) if text.len() > MAX_TEXT_BYTES => {
                 return Err(wrong("a value of more than 1 MiB starts here"));

@@ -14,14 +14,8 @@ use crate::progress::count;
 
 const MAX_NAMES: usize = 10;
 
-/// Adds the commands for the missing ACLs, or says that an older broker has not looked for them.
+/// Adds the commands for the missing ACLs.
 pub(super) fn complete(report: &mut Report, connect: &ConnectOptions) {
-    if report.source.is_some() && report.left_acls.is_none() && report.not_checked.is_empty() {
-        let reason = "a broker here is too old to list what the import leaves behind";
-        report
-            .not_checked
-            .push(Finding::about_all(Subject::Other, reason));
-    }
     for left in report.left_acls.iter_mut().flatten() {
         // Running all commands must not stop the producers here.
         let comment = if left.reason == LeftReason::Fence {
@@ -173,10 +167,10 @@ mod tests {
         }
     }
 
-    fn completed(left_acls: Option<Vec<LeftAcl>>) -> Report {
+    fn completed(left_acls: Vec<LeftAcl>) -> Report {
         let mut report = Report {
             source: Some("east:9092".to_owned()),
-            left_acls,
+            left_acls: Some(left_acls),
             ..Report::default()
         };
         complete(&mut report, &ConnectOptions::default());
@@ -185,11 +179,11 @@ mod tests {
 
     #[test]
     fn each_line_below_a_heading_is_a_command_or_a_comment() {
-        let text = acls(&completed(Some(vec![
+        let text = acls(&completed(vec![
             left(ResourceType::User, "ann\nrm", LeftReason::Administrative),
             left(ResourceType::Group, "-a\nb", LeftReason::NotRequested),
             left(ResourceType::Topic, "orders", LeftReason::Fence),
-        ])));
+        ]));
         let lines = Vec::from_iter(text.lines());
         assert_eq!(lines.len(), 6);
         assert!(lines[1].starts_with("  # ") && lines[1].contains(r"ann\nrm"));
@@ -204,7 +198,7 @@ mod tests {
     fn a_promotion_prints_every_command() {
         let names = (0..60).map(|number| format!("group-{number}"));
         let all = names.map(|name| left(ResourceType::Group, &name, LeftReason::Missing));
-        let mut report = completed(Some(all.collect()));
+        let mut report = completed(all.collect());
         assert!(acls(&report).contains("and 10 more"));
         report.topics.push(TopicReport {
             topic: "orders".to_owned(),
@@ -216,12 +210,6 @@ mod tests {
             bytes: None,
         });
         assert_eq!(acls(&report).matches("strandline acls add").count(), 60);
-    }
-
-    #[test]
-    fn the_silence_of_an_older_broker_is_not_an_empty_list() {
-        assert_eq!(completed(None).not_checked.len(), 1);
-        assert_eq!(completed(Some(Vec::new())).not_checked, []);
     }
 
     #[test]

@@ -250,7 +250,7 @@ async fn compare(
     }
     read(routers, ends, verified, &mut comparison).await?;
     for router in routers {
-        // The offsets, and an older broker's records, were read by name.
+        // The offsets, and the records of an older Kafka, were read by name.
         router
             .retry(async || router.topic(&verified.topic).await)
             .await?;

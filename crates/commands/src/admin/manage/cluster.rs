@@ -145,7 +145,7 @@ enum Coverage {
     All,
     /// ACLs hide topics, and the cluster does not count them.
     Part,
-    /// Kafka and release 0.5.0 do not say what they hide.
+    /// Kafka does not say what it hides.
     Unknown,
     /// The question about hidden topics has timed out.
     Unanswered,
@@ -171,7 +171,7 @@ impl Coverage {
         Some(match self {
             Self::All => return None,
             Self::Part => {
-                "the view is incomplete, because ACLs hide topics from this user: allow it Describe on the cluster, or on all topics in Kafka and in Strandline 0.5.0"
+                "the view is incomplete, because ACLs hide topics from this user: allow it Describe on the cluster, or on all topics in Kafka"
             }
             Self::Unknown => {
                 "the view may be incomplete: this broker counts only the topics that this user may describe"
@@ -237,7 +237,7 @@ async fn wait_for(router: &Router, brokers: usize) -> Result<(), Error> {
     }
 }
 
-/// Leaves out the brokers that do not respond, or that are too old for the question.
+/// Leaves out the brokers that do not respond, or that are Kafka.
 async fn late_topics(router: &Router) -> BTreeSet<String> {
     let ask = async |id| {
         let reply = requests::send(router, To::Broker(id), &ListLateTopics, RequestMode::Plain);
@@ -275,7 +275,7 @@ async fn note_unreachable_brokers(router: &Router, metadata: &MetadataResponse) 
     }
 }
 
-/// Returns nothing if the broker is too old for the question.
+/// Returns nothing if the broker is Kafka.
 async fn broken_links(router: &Router) -> Vec<String> {
     let reply = Box::pin(requests::ask(router, SurveyLinks));
     match router.clock().timeout(LINKS_TIMEOUT, reply).await {

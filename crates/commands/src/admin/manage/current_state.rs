@@ -1,14 +1,11 @@
 //! The `strandline topics current-state` command.
 
-use std::io::IsTerminal;
-
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use strandline_client::Router;
 use strandline_client::partitions::Lookup;
 use strandline_node::call::commands::CurrentState;
 use strandline_node::table_messages::{StateQuery, StateRequest};
-use strandline_node::text::printable;
 
 use crate::admin::error::AdminError;
 use crate::admin::offsets;
@@ -96,11 +93,7 @@ pub(super) async fn print(
         );
     }
     let result = json!({"topic": topic, "sql": sql, "lost_rows": lost_rows, "history_offsets": history, "expired": has_expired});
-    let mut text = format!("{sql};");
-    // A broker of release 0.5.0 leaves control characters in the names of fields.
-    if std::io::stdout().is_terminal() {
-        text = printable::lines(&text);
-    }
+    let text = format!("{sql};");
     output(
         connect,
         &result,

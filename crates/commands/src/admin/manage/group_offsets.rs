@@ -21,7 +21,7 @@ use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
 use crate::admin::undo;
-use crate::admin::user_text::{note, read_text};
+use crate::admin::user_text::{note, read_lossy_text};
 use crate::admin::visibility::{self, Subject};
 use crate::exit::Output;
 use crate::progress::count;
@@ -134,7 +134,7 @@ pub(super) async fn import(
     options: &Import,
 ) -> Result<Listing, AdminError> {
     let file = options.file.display();
-    let mut lines = offset_file::parse(&read_text(&options.file)?)
+    let mut lines = offset_file::parse(&read_lossy_text(&options.file)?)
         .map_err(|why| AdminError::usage(format!("{file}: {why}")))?;
     let group = options.target.read(router).await?;
     for same in lines.chunk_by_mut(|a, b| a.1.topic == b.1.topic) {

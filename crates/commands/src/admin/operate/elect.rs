@@ -100,9 +100,6 @@ async fn elect(
     for topic in response.replica_election_results {
         for result in topic.partition_result {
             let place = (topic.topic.to_string(), result.partition_id);
-            let is_offline = due
-                .get(&place)
-                .is_some_and(|partition| partition.leader_id.0 < 0);
             let why = match check(
                 "not elected",
                 result.error_code,
@@ -110,10 +107,6 @@ async fn elect(
             ) {
                 Err(error) if error.code() != Some(ErrorCode::ElectionNotNeeded) => {
                     error.to_string()
-                }
-                // Release 0.4.0 also counts a leader that is down.
-                Err(_) if is_offline && !is_unclean => {
-                    "not elected: the preferred leader is down".to_owned()
                 }
                 _ => continue,
             };

@@ -4,28 +4,26 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_metadata::floor::FLOOR_METADATA_VERSION;
 use strandline_metadata::redundancy::TWO_COPIES_LEVEL;
-use strandline_metadata::{METADATA_VERSION, SETTINGS_VERSION};
+use strandline_metadata::{METADATA_VERSION, retired};
 use strandline_node::call::commands::{FragileTopics, ListFragileTopics};
-use strandline_node::features::{CONSOLE_VERSION, DEFAULTS_VERSION};
 use strandline_node::text::setting;
+use strandline_wire::messages::UpdateFeaturesRequest;
 use strandline_wire::messages::update_features_request::FeatureUpdateKey;
-use strandline_wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::fragile;
 use crate::admin::manage::listing::Listing;
 use crate::admin::options::ConnectOptions;
-use crate::admin::requests::{CHANGE_TIMEOUT_MS, ask, await_spread};
+use crate::admin::requests::{CHANGE_TIMEOUT_MS, ask, await_spread, features_request};
 use crate::admin::user_text::note;
 use crate::exit::Output;
 use crate::progress::count;
 
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
-/// These change a cluster's defaults, so `--all` leaves them out.
-const CHOICES: [&str; 3] = [CONSOLE_VERSION, DEFAULTS_VERSION, SETTINGS_VERSION];
 
 /// The arguments of `strandline features`.
 #[derive(Debug, Args)]
@@ -51,7 +49,7 @@ enum Action {
     Upgrade {
         #[command(flatten)]
         change: Change,
-        /// Raises all features to their highest levels, except those that change the cluster's defaults.
+        /// Raises all features to their highest levels.
         #[arg(long)]
         all: bool,
     },
@@ -90,9 +88,9 @@ pub(crate) fn features(options: &FeaturesOptions) -> Result<Output, AdminError> 
                     &["feature", "level", "lowest", "highest"],
                 ),
                 Action::Upgrade { change, all } => {
-                    let lower = known.iter().filter(|feature| {
-                        feature.level < feature.highest && !CHOICES.contains(&&*feature.feature)
-                    });
+                    let lower = known
+                        .iter()
+                        .filter(|feature| feature.level < feature.highest);
                     let levels = match all {
                         true => lower
                             .map(|feature| (feature.feature.clone(), feature.highest))
@@ -108,15 +106,9 @@ pub(crate) fn features(options: &FeaturesOptions) -> Result<Output, AdminError> 
     )
 }
 
-fn request() -> ApiVersionsRequest {
-    ApiVersionsRequest::default()
-        .with_client_software_name(string("strandline"))
-        .with_client_software_version(string(env!("CARGO_PKG_VERSION")))
-}
-
 /// Has the levels of the broker with the oldest metadata, so a change appears once all brokers know it.
 async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
-    let request = request();
+    let request = features_request();
     let mut all = Vec::new();
     for broker in router.metadata(Some(&[])).await?.brokers {
         let response = router.send(To::Broker(broker.node_id.0), &request).await?;
@@ -136,7 +128,9 @@ async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
     let names = std::collections::BTreeSet::from_iter(
         all.iter()
             .flat_map(|response| &response.supported_features)
-            .map(|feature| &feature.name),
+            .map(|feature| &feature.name)
+            // A broker of 0.6.0 still lists them.
+            .filter(|name| !retired::is_feature(name)),
     );
     let features = names.into_iter().map(|name| {
         let ranges = all.iter().map(|response| {
@@ -185,6 +179,15 @@ async fn update(
         if kind == SAFE_DOWNGRADE && *level > old {
             return Err(AdminError::Refused(format!(
                 "feature {name} has level {old}, so {level} is an upgrade"
+            )));
+        }
+        // U-4: a waiting broker cannot say what a higher level would change.
+        if name == METADATA_VERSION
+            && old < FLOOR_METADATA_VERSION
+            && *level > FLOOR_METADATA_VERSION
+        {
+            return Err(AdminError::Refused(format!(
+                "feature {name} has level {old}: first run 'strandline features upgrade {name}={FLOOR_METADATA_VERSION}'"
             )));
         }
         if name == METADATA_VERSION && *level > old {

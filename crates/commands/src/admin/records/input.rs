@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::retry_on_intr;
 use strandline_env::Clock;
-use strandline_env::text::{Encoding, TextReader, UTF8_MARK};
+use strandline_env::text::{Stream, UTF8_MARK};
 use strandline_node::text::json_line::{self, Parsed};
 use strandline_records::Record;
 use tokio::sync::mpsc;
@@ -71,6 +71,8 @@ struct RawLine {
 struct Parser {
     format: Format,
     clock: Clock,
+    /// Whether the lines are converted from UTF-16.
+    is_utf16: bool,
     warned: Vec<&'static str>,
 }
 
@@ -80,13 +82,10 @@ pub(super) fn start(
     format: Format,
     clock: Clock,
 ) -> io::Result<mpsc::Receiver<Vec<Line>>> {
-    let source: Box<dyn Read + Send> = match format.is_text {
-        true => Box::new(TextReader::new(source)),
-        false => Box::new(source),
-    };
     let mut parser = Parser {
         format,
         clock,
+        is_utf16: false,
         warned: Vec::new(),
     };
     let (sender, receiver) = mpsc::channel(CHUNKS);
@@ -119,7 +118,27 @@ impl Read for Source {
 }
 
 impl Parser {
-    fn run(&mut self, source: impl Read, sender: &mpsc::Sender<Vec<Line>>) {
+    fn run(&mut self, source: Source, sender: &mpsc::Sender<Vec<Line>>) {
+        if !self.format.is_text {
+            return self.send_lines(Box::new(source), sender);
+        }
+        match Stream::open(BufReader::with_capacity(READ_BYTES, source)) {
+            Ok(stream) => {
+                self.is_utf16 = stream.is_utf16;
+                self.send_lines(stream.reader, sender);
+            }
+            Err(error) => {
+                let line = read_failure(&error).map(|why| Line {
+                    number: 1,
+                    parsed: Err(why),
+                    is_unterminated: false,
+                });
+                let _ = sender.blocking_send(Vec::from_iter(line));
+            }
+        }
+    }
+
+    fn send_lines(&mut self, source: Box<dyn Read>, sender: &mpsc::Sender<Vec<Line>>) {
         let mut reader = BufReader::with_capacity(READ_BYTES, source);
         let mut chunk = Vec::new();
         for number in 1.. {
@@ -127,7 +146,7 @@ impl Parser {
                 return;
             };
             let is_unterminated = raw.as_ref().is_ok_and(|raw| raw.is_unterminated);
-            let parsed = raw.and_then(|raw| self.parse(number, raw.text));
+            let parsed = raw.and_then(|raw| self.parse(number, raw));
             chunk.extend(parsed.transpose().map(|parsed| Line {
                 number,
                 parsed,
@@ -145,15 +164,17 @@ impl Parser {
     }
 
     /// Returns `None` for a line that has no record.
-    fn parse(&mut self, number: u64, mut text: Bytes) -> Result<Option<Parsed>, String> {
-        if !self.format.is_text {
-            for oddity in oddities(&text, number == 1) {
-                let effect = "the records get its exact bytes; --text converts the input";
+    fn parse(&mut self, number: u64, raw: RawLine) -> Result<Option<Parsed>, String> {
+        let text = if self.format.is_text {
+            self.check_encoding(&raw.text)?;
+            raw.into_plain_text()
+        } else {
+            for oddity in oddities(&raw.text, number == 1) {
+                let effect = "the records get its exact bytes; --text converts CRLF, and text with a byte order mark";
                 self.warn_once(number, oddity, effect);
             }
-        } else if text.starts_with(UTF8_MARK) {
-            text = text.slice(UTF8_MARK.len()..);
-        }
+            raw.text
+        };
         let parsed = self.format.parse(text, self.clock.now_ms())?;
         if parsed.as_ref().is_some_and(|line| line.has_unchecked_data) {
             let oddity = "has key_data or value_data without a checksum";
@@ -161,6 +182,20 @@ impl Parser {
             self.warn_once(number, oddity, effect);
         }
         Ok(parsed)
+    }
+
+    /// Fails if the conversion has not given the user's text.
+    fn check_encoding(&self, line: &[u8]) -> Result<(), &'static str> {
+        if line.contains(&0) {
+            return Err(
+                "it has NUL, like UTF-32 or UTF-16 without a byte order mark: save the input as UTF-8",
+            );
+        }
+        let is_replaced = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+        if self.is_utf16 && str::from_utf8(line).is_ok_and(is_replaced) {
+            return Err("it has an invalid character of UTF-16: save the input as UTF-8");
+        }
+        Ok(())
     }
 
     fn warn_once(&mut self, number: u64, oddity: &'static str, effect: &str) {
@@ -171,18 +206,49 @@ impl Parser {
     }
 }
 
-/// Returns what an editor has probably added. Joined files have a byte order mark in later lines too.
+impl RawLine {
+    /// Removes the CR of CRLF, and a byte order mark. Joined files have one in later lines too.
+    fn into_plain_text(mut self) -> Bytes {
+        if self.text.starts_with(UTF8_MARK) {
+            self.text.advance(UTF8_MARK.len());
+        }
+        if self.text.ends_with(b"\r") && !self.is_unterminated {
+            self.text.truncate(self.text.len() - 1);
+        }
+        self.text
+    }
+}
+
+/// Returns what an editor has probably added.
 fn oddities(line: &[u8], is_first: bool) -> impl Iterator<Item = &'static str> {
-    let encoding = match Encoding::detect(line) {
-        (Encoding::Utf8, 1..) => Some("starts with a byte order mark"),
-        (Encoding::Utf16Le | Encoding::Utf16Be, _) if is_first => Some("looks like UTF-16"),
-        (Encoding::Utf32, _) if is_first => Some("has the byte order mark of UTF-32"),
-        _ => None,
-    };
-    encoding.into_iter().chain(
+    let all = [
+        line.starts_with(UTF8_MARK)
+            .then_some("starts with a byte order mark"),
+        (is_first && is_wide(line)).then_some("looks like UTF-16 or UTF-32"),
         line.ends_with(b"\r")
             .then_some("ends with a carriage return (CRLF)"),
+    ];
+    all.into_iter().flatten()
+}
+
+/// Returns `true` if a first line deserves a message about UTF-16 or UTF-32. Binary records have NUL too.
+fn is_wide(line: &[u8]) -> bool {
+    matches!(
+        line,
+        [0xff, 0xfe, ..]
+            | [0xfe, 0xff, ..]
+            | [0, 0, 0xfe, 0xff, ..]
+            | [b'\t'..=0xff, 0]
+            | [b'\t'..=0xff, 0, b'\t'..=0xff, 0, ..]
+            | [0, b'\t'..=0xff, 0]
+            | [0, b'\t'..=0xff, 0, b'\t'..=0xff, ..]
     )
+}
+
+/// Returns `None` after a stop.
+fn read_failure(error: &io::Error) -> Option<String> {
+    let is_stopped = error.get_ref().is_some_and(|cause| cause.is::<Stopped>());
+    (!is_stopped).then(|| format!("cannot read it: {error}"))
 }
 
 /// Returns `None` at the end, and after a stop.
@@ -194,10 +260,7 @@ fn read_line(reader: &mut dyn BufRead) -> Result<Option<RawLine>, String> {
     match read {
         Ok(0) => return Ok(None),
         Ok(_) => {}
-        Err(error) if error.get_ref().is_some_and(|cause| cause.is::<Stopped>()) => {
-            return Ok(None);
-        }
-        Err(error) => return Err(format!("cannot read it: {error}")),
+        Err(error) => return read_failure(&error).map_or(Ok(None), Err),
     }
     let is_unterminated = text.pop_if(|byte| *byte == b'\n').is_none();
     if text.len() > MAX_LINE_BYTES {
@@ -287,6 +350,45 @@ mod tests {
             let record = parsed.unwrap().unwrap().record;
             assert_eq!(record.key, key.map(Bytes::from), "{line}");
             assert_eq!(record.value, value.map(Bytes::from), "{line}");
+        }
+    }
+
+    /// Returns the values that `--text` reads, or the number of the invalid line.
+    fn values(input: &[u8]) -> Result<Vec<Bytes>, u64> {
+        let (reader, mut writer) = io::pipe().unwrap();
+        writer.write_all(input).unwrap();
+        drop(writer);
+        let (source, _keep_reading) = Source::new(OwnedFd::from(reader).into()).unwrap();
+        let format = Format {
+            layout: Layout::Values,
+            ..keyed(false)
+        };
+        let mut chunks = start(source, format, Clock::system()).unwrap();
+        let lines = std::iter::from_fn(|| chunks.blocking_recv()).flatten();
+        let value = |line: Line| Ok(line.parsed.map_err(|_| line.number)?.record.value.unwrap());
+        lines.map(value).collect()
+    }
+
+    #[test]
+    fn text_loses_only_its_marks_and_the_returns_of_crlf() {
+        let read = values(b"\xef\xbb\xbf\xfc\r\n\xef\xbb\xbf\xef\xbf\xbd\r\r\nb\r");
+        assert_eq!(read.unwrap(), [&b"\xfc"[..], b"\xef\xbf\xbd\r", b"b\r"]);
+        assert_eq!(values(b"\xff\xfe\xfc\0\r\0\n\0b\0").unwrap(), ["ü", "b"]);
+    }
+
+    #[test]
+    fn text_that_would_be_misread_is_no_record() {
+        for (input, number) in [
+            (&b"\xff\xfea\0\n\0\0\xd8\n\0"[..], 2),
+            (b"\xff\xfea\0\n\0b", 2),
+            (b"a\0\n\0", 1),
+            (b"\n\0a\0\n\0", 2),
+            (b"\x1f\x04\x40\x04\n\0", 2),
+            (b"\0a\0b\0\n", 1),
+            (b"\xff\xfe\0\0a\0\0\0", 1),
+            (b"\0\0\xfe\xff\0\0\0a", 1),
+        ] {
+            assert_eq!(values(input), Err(number), "{input:?}");
         }
     }
 

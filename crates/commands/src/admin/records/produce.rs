@@ -69,7 +69,7 @@ pub struct ProduceOptions {
     /// Adds a header to each record, after those of a JSON line. NAME:VALUE works too, as in rpk. May be repeated.
     #[arg(long, short = 'H', value_name = "NAME=VALUE", value_parser = header)]
     header: Vec<(String, String)>,
-    /// Converts the input: removes byte order marks and the CR of CRLF, and turns UTF-16 into UTF-8. --json always does.
+    /// Converts the input: removes byte order marks and the CR of CRLF, and turns UTF-16 with a mark into UTF-8. --json always does.
     #[arg(long)]
     text: bool,
     /// Creates a missing topic, with the cluster's defaults.

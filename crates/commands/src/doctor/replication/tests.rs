@@ -25,8 +25,8 @@ const LOGIN: &str = r#"sasl.jaas.config=M required username="b" password="p";"#;
 fn assert_finds(dir: &Path, settings: &[&str], status: Status, words: &str) {
     let mut set = vec![format!("strandline.data.dir={}", dir.display())];
     set.extend(CLUSTER.iter().chain(settings).map(ToString::to_string));
-    let choice = load(&ServerArgs { config: None, set }).unwrap();
-    let config = &choice.loaded().config;
+    let settings = load(&ServerArgs { config: None, set }).unwrap();
+    let config = &settings.loaded.config;
     let tls = TlsContexts::new(&MetricsRegistry::default(), Clock::system());
     for listener in config.tls_listeners() {
         tls.open(config, listener).unwrap();

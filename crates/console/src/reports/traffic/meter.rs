@@ -14,7 +14,7 @@ use crate::reports::traffic::interval::{Amounts, Interval, Point, TopicNumber};
 /// The brokers' answers to one question.
 pub(crate) struct Round {
     pub(crate) at_ms: i64,
-    /// Has each running broker. A silent one, or one of release 0.5.0 or older, has no reading.
+    /// Has each running broker. A silent one has no reading.
     pub(crate) readings: BTreeMap<BrokerId, Option<Reading>>,
 }
 

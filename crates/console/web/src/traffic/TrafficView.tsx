@@ -60,7 +60,7 @@ function MissingBrokers({ traffic, broker }: { traffic: Traffic; broker?: string
   return (
     <Note tone="warning">
       The traffic of {brokerList(missing)} is unknown{!broker && ", so the real rates may be higher"}. This happens if a
-      broker has stopped or just started, does not respond, or runs release 0.5.0 or older.
+      broker has stopped or just started, or does not respond.
     </Note>
   );
 }

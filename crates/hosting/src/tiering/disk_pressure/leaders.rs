@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_types::{BrokerId, Offset, TopicId};
 
-use crate::health::survey::{Answer, AskError, Question, SpaceRequest};
+use crate::health::survey::{Answer, NoAnswer, Question, SpaceRequest};
 use crate::host::Host;
 use crate::partition::produce_throttle::Source;
 use crate::tiering::demand;
@@ -120,8 +120,8 @@ async fn ask(host: &Host, leader: BrokerId, request: SpaceRequest) -> Option<Vec
         .await
     {
         Ok(Answer::Blocked(blocked)) => Some(blocked),
-        Ok(_) | Err(AskError::Unsupported) => Some(all),
-        Err(AskError::Silent) => None,
+        Ok(_) => Some(all),
+        Err(NoAnswer) => None,
     }
 }
 

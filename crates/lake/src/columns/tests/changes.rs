@@ -184,7 +184,7 @@ fn widths(row: &Value) -> [usize; 2] {
 fn wide_record_gets_its_outer_columns_first_and_the_rest_as_json() {
     let row = |width| Value::from_iter((0..width).map(|n| (format!("c{n}"), n)));
     let kind = |name, width| json!({"field": name, "type": "struct", "fields": Vec::from_iter((0..width).map(|n| json!({"field": format!("c{n}"), "type": "int64"})))});
-    for (width, after) in [(260, [260, 0]), (600, [497, 103])] {
+    for (width, after) in [(260, [260, 0]), (600, [496, 104])] {
         let fields = [
             kind("before", width),
             kind("after", width),
@@ -205,7 +205,7 @@ fn wide_record_gets_its_outer_columns_first_and_the_rest_as_json() {
         );
         match found["_rest"].as_str() {
             Some(rest) => assert_eq!(rest.parse::<Value>().unwrap(), json!({"before": row(600)})),
-            None => assert_eq!(widths(&found["before"]), [137, 123]),
+            None => assert_eq!(widths(&found["before"]), [136, 124]),
         }
     }
     let mut table = MemoryTable::of_json("");

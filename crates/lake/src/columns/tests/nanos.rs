@@ -86,15 +86,13 @@ fn every_decoder_keeps_nanoseconds() {
 }
 
 #[test]
-fn nanoseconds_are_misfits_in_lists_and_maps_and_below_their_feature_level() {
+fn nanoseconds_are_misfits_in_lists_and_maps() {
     let mut table =
         MemoryTable::of_json("l list<struct<at timestamp>>, m map<string,timestamp>, at timestamp");
     table.convert(
         &[json!({"l": [{"at": AT}]}), json!({"m": {"k": AT}})].map(|value| value.to_string()),
     );
-    table.decoding.has_format_4 = false;
-    table.convert(&[json!({"at": AT}).to_string()]);
-    assert_eq!((table.misfits, table.schema.leaves()), (3, 5));
+    assert_eq!((table.misfits, table.schema.leaves()), (2, 5));
 }
 
 #[test]

@@ -1,29 +1,47 @@
-//! Pins the bytes of release 0.4.0 for every form. `tests/system/test_calls.py` does so for every call.
+//! Pins the bytes of release 0.6.0 for every form. `tests/system/test_calls.py` does so for every call.
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, Principal};
 use strandline_wire::{Decodable, Encodable};
 
 use super::*;
-use crate::call::commands::{Balance, Drain, ListUndo, ListWaiting, PlanDrain, PurgeCut, TakeCut};
-use crate::call::{Call, RequestOf, ResponseOf, unavailable};
+use crate::call::commands::{Balance, Drain, EstimateLag, ListUndo, PlanDrain, PurgeCut, TakeCut};
+use crate::call::{Call, Raw, UserRequest, unavailable};
 use crate::history_messages::TakenCut;
 
 crate::calls! {
-    AskPeer(u8) -> u8, Peer "outer" "inner";
-    AskUsage(()) -> u8, BalancerUsage;
-    AskStep(u8) -> u8, Export;
-    AskHealth(u8) -> u8, Health;
-    AskState(u8) -> u8, ShareState;
-    AskLetters(Raw) -> (), DeadLetter;
-    AskConsole(Raw) -> Raw, Console;
-    AskAsUser(UserRequest) -> Raw, Console;
-    AskPlan -> u8, BalancerQuery "drain";
+    AskPeer(u8) -> u8, "import_check";
+    AskUsage(()) -> u8, "disk_usage";
+    AskStep(u8) -> u8, "export_step";
+    AskHealth(u8) -> u8, "health";
+    AskState(u8) -> u8, "share_state";
+    AskLetters(Raw) -> (), "dead_letters";
+    AskConsole(Raw) -> Raw, "console_question";
+    AskAsUser(UserRequest) -> Raw, "console_request";
+    AskPlan -> u8, "drain_plan";
+}
+
+/// Calls a generic function with the carrier of a form, and the version that release 0.6.0 sends.
+macro_rules! with_carrier {
+    ($form:expr, $function:ident($($argument:expr),*)) => {
+        match $form.api {
+            Api::CreateTopics => $function::<CreateTopicsRequest>(7, $($argument),*),
+            Api::DescribeLogDirs => $function::<DescribeLogDirsRequest>(4, $($argument),*),
+            Api::AlterPartitionReassignments => {
+                $function::<AlterPartitionReassignmentsRequest>(0, $($argument),*)
+            }
+            _ => $function::<ListPartitionReassignmentsRequest>(0, $($argument),*),
+        }
+    };
+}
+
+fn old<C: Call>() -> OldCall {
+    OldCall::find(C::NAME, ONE_FORM_LEVEL - 1).unwrap()
 }
 
 /// Returns the body's bytes, escaped.
 fn encoded(message: &impl Encodable, version: i16) -> String {
     let mut bytes = Vec::new();
-    message.encode(&mut bytes, version).unwrap();
+    Encodable::encode(message, &mut bytes, version).unwrap();
     bytes.escape_ascii().to_string()
 }
 
@@ -31,33 +49,61 @@ fn raw(text: &'static str) -> Raw {
     Raw(text.into())
 }
 
+/// Returns the key, the version and the body.
+fn request<R: Carrier>(version: i16, fields: Fields) -> (i16, i16, String) {
+    (R::KEY, version, encoded(&R::carry(fields), version))
+}
+
+fn take<R: Carrier>(_version: i16, mut fields: Fields) -> Option<(OldForm, Incoming)> {
+    OldForm::take::<R>(&mut fields)
+}
+
+fn response<R: Carrier>(version: i16, form: OldForm, result: Result<Bytes, Refusal>) -> String {
+    encoded(&form.response::<R>(result), version)
+}
+
+fn reply<R: Carrier>(version: i16, form: OldForm, body: &[u8]) -> Result<Bytes, Refusal> {
+    let mut body = Bytes::copy_from_slice(body);
+    form.reply::<R>(Decodable::decode(&mut body, version).unwrap())
+}
+
 #[track_caller]
 fn check_request<C: Call>(call: &C, key: i16, version: i16, expected: &[u8]) {
-    assert_eq!((RequestOf::<C>::KEY, C::VERSION), (key, version));
-    let expected = expected.escape_ascii().to_string();
-    assert_eq!(encoded(&call.request(), version), expected);
-    let incoming = Incoming::take::<RequestOf<C>>(&mut call.write()).unwrap();
-    assert!(incoming.is::<C::Form>());
-    assert_eq!(C::read(&incoming.fields).unwrap().write(), call.write());
+    let old = old::<C>();
+    let fields = old.write(call.encode());
+    let sent = with_carrier!(old.form, request(fields.clone()));
+    assert_eq!(sent, (key, version, expected.escape_ascii().to_string()));
+    let (form, incoming) = with_carrier!(old.form, take(fields)).unwrap();
+    assert_eq!((form, &*incoming.name), (old.form, C::NAME));
+    assert_eq!(incoming.content, call.encode());
 }
 
 /// Checks the response to a result, and returns what the sender reads from those bytes.
 #[track_caller]
 fn exchange<C: Call>(
-    call: &C,
+    _call: &C,
     result: Result<C::Reply, Refusal>,
     expected: &[u8],
 ) -> Result<C::Reply, Refusal> {
-    let incoming = Incoming::take::<RequestOf<C>>(&mut call.write()).unwrap();
-    let response =
-        incoming.response::<RequestOf<C>>(result.map(|reply| write_reply::<C::Form>(&reply)));
-    let escaped = expected.escape_ascii().to_string();
-    assert_eq!(encoded(&response, C::VERSION), escaped);
+    let form = old::<C>().form;
+    let result = result.map(|reply| Payload::encode(&reply));
+    let sent = with_carrier!(form, response(form, result));
+    assert_eq!(sent, expected.escape_ascii().to_string());
     received::<C>(expected)
 }
 
-fn received<C: Call>(response: &[u8]) -> Result<C::Reply, Refusal> {
-    C::reply(ResponseOf::<C>::decode(&mut Bytes::copy_from_slice(response), C::VERSION).unwrap())
+fn received<C: Call>(body: &[u8]) -> Result<C::Reply, Refusal> {
+    let form = old::<C>().form;
+    with_carrier!(form, reply(form, body)).and_then(C::reply)
+}
+
+#[test]
+fn only_the_calls_of_the_last_release_use_these_forms_and_only_below_the_level() {
+    for call in CALLS {
+        assert!(OldCall::find(call.name, 4).is_some());
+        assert!(OldCall::find(call.name, 5).is_none());
+    }
+    assert!(OldCall::find(EstimateLag::NAME, 4).is_none());
 }
 
 #[test]
@@ -74,7 +120,7 @@ fn commands_keep_their_bytes() {
 
 #[test]
 fn calls_between_brokers_keep_their_bytes() {
-    let nested = b"\x01\x01\xf1\xa6\x01\x15{\"outer\":{\"inner\":7}}";
+    let nested = b"\x01\x01\xf1\xa6\x01\x16{\"import\":{\"check\":7}}";
     check_request(&AskPeer(7), 35, 4, nested);
     check_request(&AskUsage(()), 35, 4, b"\x01\x01\xd7\xa6\x01\x04null");
     check_request(&AskStep(7), 35, 4, b"\x01\x01\xf0\xa6\x01\x017");
@@ -82,21 +128,34 @@ fn calls_between_brokers_keep_their_bytes() {
     check_request(&AskState(7), 35, 4, b"\x01\x01\x8e\xa7\x01\x017");
     check_request(&AskLetters(raw("x")), 35, 4, b"\x01\x01\x8f\xa7\x01\x01x");
     check_request(&AskConsole(raw("x")), 35, 4, b"\x01\x01\x84\xa7\x01\x01x");
-    let address = "10.0.0.1:5".parse().unwrap();
-    let user = AskAsUser(UserRequest(Principal::user("a b"), address, "x".into()));
+    let user = AskAsUser(UserRequest {
+        principal: Principal::user("a b"),
+        peer: "10.0.0.1:5".parse().unwrap(),
+        frame: "x".into(),
+    });
     let fields = b"\x01\x02\x84\xa7\x01\x01x\x85\xa7\x01\x0e10.0.0.1:5 a b";
     check_request(&user, 35, 4, fields);
-    assert!(AskConsole::read(&user.write()).is_none());
-    const { assert!(Peer::HAS_SENDER && Console::HAS_SENDER && !BalancerUsage::HAS_SENDER) };
+    assert!(PEER.has_sender() && CONSOLE.has_sender() && !BALANCER_USAGE.has_sender());
 }
 
 #[test]
-fn a_call_is_not_taken_for_another_one() {
-    assert!(ListWaiting::read(&TakeCut.write()).is_none());
-    assert!(PurgeCut::read(&ListUndo(None).write()).is_none());
-    let plan = Incoming::take::<RequestOf<PlanDrain>>(&mut Balance.write()).unwrap();
-    assert!(!plan.is::<BalancerCommand>());
-    assert!(Incoming::take::<DescribeLogDirsRequest>(&mut TakeCut.write()).is_none());
+fn no_call_is_taken_for_another_one() {
+    for call in CALLS {
+        for content in [Bytes::new(), join_caller(b"caller", b"frame")] {
+            if content.is_empty() && call.name == CONSOLE_REQUEST {
+                continue;
+            }
+            let fields = call.write(content.clone());
+            let (_, incoming) = with_carrier!(call.form, take(fields)).unwrap();
+            assert_eq!(&*incoming.name, call.name);
+            assert_eq!(incoming.content, content);
+        }
+    }
+    let cut = old::<TakeCut>().write(Bytes::new());
+    assert!(take::<DescribeLogDirsRequest>(4, cut).is_none());
+    let unknown = Fields::from([(COMMAND.tag, Bytes::from("\"invented\""))]);
+    let (_, incoming) = take::<CreateTopicsRequest>(7, unknown).unwrap();
+    assert!(incoming.name.is_empty());
 }
 
 #[test]
@@ -205,7 +264,7 @@ fn replies_between_brokers_keep_their_bytes() {
 }
 
 #[test]
-fn a_broker_that_lacks_a_call_is_too_old() {
+fn a_broker_that_ignores_the_field_lacks_the_call() {
     assert_eq!(
         received::<PurgeCut>(b"\0\0\0\0\x01\0"),
         Err(Refusal::TooOld)
@@ -214,9 +273,6 @@ fn a_broker_that_lacks_a_call_is_too_old() {
         received::<Balance>(b"\0\0\0\0\0\0\0\x01\0"),
         Err(Refusal::TooOld)
     );
-    let unknown =
-        b"\0\0\0\0\0\0\x01\x01\xf1\xa6\x01\x2d{\"Err\":{\"unavailable\":\"unknown variant `x`\"}}";
-    assert_eq!(received::<AskPeer>(unknown), Err(Refusal::TooOld));
     let malformed = received::<AskPeer>(b"\0\0\0\0\0\0\x01\x01\xf1\xa6\x01\x01{");
     assert!(matches!(malformed, Err(Refusal::Invalid(_))));
 }

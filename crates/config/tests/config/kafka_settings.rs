@@ -1,10 +1,8 @@
-//! Kafka's settings in a new cluster, and in one that 0.3.3 created.
+//! Kafka's settings, and what they meant in a cluster that 0.3.3 created.
 
 use std::path::Path;
 
-use strandline_config::{
-    BrokerConfig, ClientAuth, ClientConfig, Loaded, ReadOptions, Semantics, Sources,
-};
+use strandline_config::{BrokerConfig, ClientAuth, ClientConfig, Loaded, OlderReading, Sources};
 
 use crate::{broker, errors, load, load_from, machine};
 
@@ -21,18 +19,16 @@ fn sources(file: &str, variables: &str) -> Sources {
     }
 }
 
-fn read(sources: &Sources, semantics: Semantics, used: &str) -> Loaded {
-    let has_data = &|dir: &Path| dir == Path::new(used);
-    let (loaded, errors) = BrokerConfig::read(
-        sources,
-        &machine(),
-        ReadOptions {
-            semantics,
-            has_data,
-        },
-    );
+fn read(sources: &Sources, used: &str) -> Loaded {
+    let (loaded, errors) = BrokerConfig::read(sources, &machine(), &|dir| dir == Path::new(used));
     assert_eq!(errors.0, []);
     loaded
+}
+
+/// Returns the objections of a node that has data in the directory `used`.
+fn objections(sources: &Sources, used: &str) -> Vec<String> {
+    let (loaded, errors) = BrokerConfig::read(sources, &machine(), &|dir| dir == Path::new(used));
+    OlderReading::new(sources, &machine(), &loaded.config, &errors).objections
 }
 
 #[test]
@@ -94,7 +90,7 @@ fn variables_name_listeners_mechanisms_and_the_cluster() {
 }
 
 #[test]
-fn a_setting_that_matters_is_refused_only_in_a_new_cluster() {
+fn a_setting_that_matters_is_refused() {
     for (file, variables, fix) in [
         ("zookeeper.connect=z:1", "", "controller.quorum.voters="),
         (
@@ -136,7 +132,7 @@ fn a_setting_that_matters_is_refused_only_in_a_new_cluster() {
             errors(load_from(&sources)).concat().contains(fix),
             "{file}{variables}"
         );
-        assert_ne!(read(&sources, Semantics::Legacy, "").warnings, []);
+        assert!(objections(&sources, "").concat().contains("now refused"));
     }
     broker(
         "zookeeper.connect=z:1\nzookeeper.connect=\nrsm.config.bucket=b\nstrandline.store.url=s3://abc",
@@ -155,33 +151,84 @@ fn none_of_kafkas_defaults_is_refused() {
     }
 }
 
+// U-1
 #[test]
-fn an_older_cluster_keeps_its_settings_and_gets_warnings() {
-    let file = "\u{feff}num.partitions=2\nlog.dirs=/a\nlisteners=PLAINTEXT://:1\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1";
-    let Loaded { config, warnings } =
-        read(&sources(file, "KAFKA_NODE_ID=x"), Semantics::Legacy, "");
-    assert_eq!(
+fn each_change_of_meaning_in_an_older_cluster_is_named() {
+    for (file, variables, cause) in [
+        ("\u{feff}log.retention.ms=1", "", "f:1: log.retention.ms"),
         (
-            config.settings.num_partitions,
-            config.settings.default_replication_factor
+            "\u{feff}super.users=User:a;\\\n User:b",
+            "",
+            "f:1: super.users",
         ),
-        (1, 1)
-    );
-    assert_eq!(config.metadata_log_dir, Path::new("/home/it/data/metadata"));
-    assert!(!config.is_in_cluster());
-    for cause in [
-        "byte order mark",
-        "KAFKA_NODE_ID",
-        "strandline.data.dir",
-        "IPv6",
-        "bootstrap.servers",
+        ("", "KAFKA_LOG_RETENTION_MS=1", "KAFKA_LOG_RETENTION_MS"),
+        ("node.id=1", "KAFKA_CFG_NODE_ID=2", "KAFKA_CFG_NODE_ID"),
+        (
+            "node.id=1",
+            "KAFKA_NODE_ID=1 CLUSTER_ID=a",
+            "variable CLUSTER_ID",
+        ),
+        (
+            "",
+            "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUTH=none",
+            "listener.name.a.ssl.client.auth",
+        ),
+        (
+            "\ncontroller.quorum.bootstrap.servers=a:1",
+            "",
+            "f:2: controller.quorum.bootstrap.servers",
+        ),
+        ("log.dirs=/a", "", "set strandline.data.dir=/home/it/data"),
+        (
+            "log.dirs=/a\nmetadata.log.dir=/a\nstrandline.data.dir=/d",
+            "",
+            "keep metadata.log.dir=/a",
+        ),
+        ("listeners=PLAINTEXT://:1", "", "f:1: ':1' in listeners"),
+        (
+            "",
+            "STRANDLINE_HTTP_LISTENER=:1",
+            "STRANDLINE_HTTP_LISTENER",
+        ),
     ] {
+        let found = objections(&sources(file, variables), "");
         assert!(
-            warnings
-                .iter()
-                .any(|warning| warning.to_string().contains(cause)),
-            "{cause}"
+            matches!(&found[..], [only] if only.contains(cause)),
+            "{cause}: {found:?}"
         );
+    }
+}
+
+// U-1
+#[test]
+fn settings_that_mean_the_same_in_an_older_cluster_are_accepted() {
+    for (file, variables) in [
+        ("", ""),
+        ("\u{feff}# a comment\nnode.id=2", ""),
+        ("\u{feff}node.id=3\nnode.id=2", ""),
+        ("node.id=2", "KAFKA_NODE_ID=2"),
+        ("", "KAFKA_NODE_ID=3 STRANDLINE_NODE_ID=2"),
+        (
+            "",
+            "KAFKA_HEAP_OPTS=-Xmx1g KAFKA_NO_SUCH=1 KAFKA_NUM_IO_THREADS=4",
+        ),
+        (
+            "controller.quorum.voters=9@a:1\ncontroller.quorum.bootstrap.servers=a:1",
+            "",
+        ),
+        ("log.dirs=/a", ""),
+        ("log.dirs=/a\nstrandline.data.dir=/d", ""),
+        (
+            "listeners=PLAINTEXT://0.0.0.0:1\nadvertised.listeners=PLAINTEXT://:1",
+            "",
+        ),
+        (
+            "listeners=PLAINTEXT://:1\nstrandline.listeners.ipv6.enable=false",
+            "",
+        ),
+    ] {
+        let found = objections(&sources(file, variables), "/home/it/data/metadata");
+        assert_eq!(found, [""; 0], "{file} {variables}");
     }
 }
 
@@ -203,7 +250,7 @@ fn the_data_is_in_a_log_directory_and_never_moves() {
         ("log.dirs=/a\nmetadata.log.dir=/b", b, b),
         ("log.dirs=/a\nmetadata.log.dir=/a/m", "", "/a/m"),
     ] {
-        let config = read(&sources(file, ""), Semantics::Kafka, used).config;
+        let config = read(&sources(file, ""), used).config;
         assert_eq!(config.metadata_log_dir, Path::new(expected), "{file}");
     }
     assert_eq!(
@@ -267,10 +314,5 @@ fn a_container_with_only_kafkas_volume_is_refused_at_its_first_start() {
     };
     assert!(errors(load_from(&image("")))[0].contains("STRANDLINE_DATA_DIR"));
     assert!(load_from(&image("STRANDLINE_DATA_DIR=/kafka/strandline.data")).is_ok());
-    assert_eq!(
-        read(&image(""), Semantics::Kafka, "/ours/metadata")
-            .warnings
-            .len(),
-        1
-    );
+    assert_eq!(read(&image(""), "/ours/metadata").warnings.len(), 1);
 }
