@@ -109,7 +109,7 @@ fn corrupted_request(bytes: &[u8]) {
         assert_eq!(again.as_ref(), Ok(&valid));
     }
     let mut body = valid.to_vec();
-    for edit in edits.chunks_exact(EDIT_BYTES) {
+    for edit in edits.as_chunks::<EDIT_BYTES>().0 {
         apply(edit, &mut body);
     }
     assert_bounded(&header, &body.into());

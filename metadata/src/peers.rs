@@ -108,7 +108,7 @@ impl Peers {
     pub(crate) fn fresh(&self, voter: &VoterAddress) -> PeerClient {
         PeerClient::for_node(
             voter.address.clone(),
-            Some(voter.node_id.0).filter(|_| self.is_voter),
+            self.is_voter.then_some(voter.node_id.0),
             self.options.clone(),
         )
     }

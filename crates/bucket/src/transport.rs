@@ -181,7 +181,7 @@ fn is_error_document(body: &[u8]) -> bool {
     let mut reader = quick_xml::Reader::from_reader(body);
     loop {
         match reader.read_event() {
-            Ok(Event::Start(root)) => return root.local_name().as_ref() == b"Error",
+            Ok(Event::Start(root)) => return root.local_name().as_ref() == "Error",
             Ok(Event::Decl(_)) => {}
             Ok(Event::Text(text)) if text.trim_ascii().is_empty() => {}
             _ => return false,

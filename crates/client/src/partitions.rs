@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use strandline_node::call::form::Fields;
+use strandline_node::search::{SCAN_TAG, SELECTOR_TAG, ScanEnd};
 use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
@@ -299,15 +301,71 @@ pub async fn fetch(
     limits: FetchLimits,
     is_committed: bool,
 ) -> Result<FetchResponse> {
-    let has_ids = wanted.iter().all(|partition| !partition.1.is_zero());
     let request = fetch_request(FetchRequest::default(), wanted, limits)
         .with_isolation_level(is_committed.into());
+    send_fetch(client, leader, &request).await
+}
+
+/// A fetch that asks the broker to filter.
+#[derive(Debug)]
+pub struct Search<'a> {
+    /// The encoded selector.
+    pub selector: Bytes,
+    /// The partitions, all of one leader.
+    pub partitions: Vec<Scanned<'a>>,
+    /// The limits of the response. The broker has its own limit for the bytes that it scans.
+    pub limits: FetchLimits,
+    /// Whether a partition ends at its first open transaction.
+    pub is_committed: bool,
+}
+
+/// A partition in a [`Search`].
+#[derive(Debug, Clone, Copy)]
+pub struct Scanned<'a> {
+    /// The partition and its first offset.
+    pub wanted: Wanted<'a>,
+    /// The offset at which the broker may stop.
+    pub end: Offset,
+}
+
+/// Like [`fetch`], but the broker may leave out records that the selector excludes. Kafka ignores the selector,
+/// so the caller must test each record.
+pub async fn search(
+    client: &impl Client,
+    leader: i32,
+    search: Search<'_>,
+) -> Result<FetchResponse> {
+    let mut ends = HashMap::new();
+    for scanned in &search.partitions {
+        let (topic, _, index, ..) = scanned.wanted;
+        ends.insert((topic, index), ScanEnd(scanned.end));
+    }
+    let wanted = search.partitions.iter().map(|scanned| scanned.wanted);
+    let mut request = fetch_request(FetchRequest::default(), wanted.collect(), search.limits)
+        .with_isolation_level(search.is_committed.into())
+        .with_unknown_tagged_field(SELECTOR_TAG, search.selector);
+    for topic in &mut request.topics {
+        for partition in &mut topic.partitions {
+            let end = ends.get(&(topic.topic.as_str(), partition.partition));
+            let fields = &mut partition.unknown_tagged_fields;
+            fields.extend(end.map(|end| (SCAN_TAG, end.encode())));
+        }
+    }
+    send_fetch(client, leader, &request).await
+}
+
+async fn send_fetch(
+    client: &impl Client,
+    leader: i32,
+    request: &FetchRequest,
+) -> Result<FetchResponse> {
+    let has_ids = request.topics.iter().all(|topic| !topic.topic_id.is_nil());
     let mode = if has_ids {
         RequestMode::ById
     } else {
         RequestMode::Plain
     };
-    let response = client.call(To::Broker(leader), &request, mode).await?;
+    let response = client.call(To::Broker(leader), request, mode).await?;
     check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
 }
 

@@ -59,8 +59,9 @@ fn readers(
     setting: &Setting,
 ) -> Vec<Option<String>> {
     let sasl = config.sasl(listener, None);
-    let node =
-        Some(&sasl.mechanism_inter_broker_protocol).filter(|_| config.connects_through(listener));
+    let node = config
+        .connects_through(listener)
+        .then_some(&sasl.mechanism_inter_broker_protocol);
     let reads = |mechanism: &&String| match setting.name {
         // Kafka needs an entry for each mechanism, so tools send one even if it has no options.
         "sasl.jaas.config" => {

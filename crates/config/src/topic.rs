@@ -4,6 +4,7 @@
 
 pub(crate) mod cheap_defaults;
 mod compacted;
+mod index;
 pub(crate) mod inheritance;
 mod resolve;
 mod rules;
@@ -128,6 +129,8 @@ settings! {
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]).keeps_data();
     "With `zstd`, uploads join small batches and compress them at `compression.zstd.level`. All consumers of the topic must support zstd. Objects that are already in the bucket stay as they are."
     strandline_cold_compression: String = one_of("strandline.cold.compression", "none", &["none", "zstd"]).keeps_data();
+    "The fields by which searches find records without a scan, such as `key,header:trace-id,value:customer.id`. The index also covers the existing history. See `docs/operations/find-and-copy.md`."
+    strandline_index: String = string("strandline.index", "").keeps_data();
     "How records reach the followers in other zones. `bucket` costs less above 0.8 MB/s per leader on AWS, above 1.3 to 2.4 MB/s on Google Cloud, and never on Azure. It adds about 400 ms to each acknowledgement, and needs tuned producers. See `docs/operations/sizing-and-cost.md`."
     strandline_replication_path: ReplicationPath = one_of("strandline.replication.path", "direct", ReplicationPath::NAMES).keeps_data();
     "Types for some fields of the values, such as `price decimal(10,2), at timestamp, tags list<string>, user struct<id long>`. See `docs/reference/tables.md`."

@@ -156,7 +156,7 @@ impl RequestMemory {
         };
         let taken = budget
             .used
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits);
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, fits);
         taken.is_ok().then(|| Share::new(budget, bytes))
     }
 
@@ -274,7 +274,7 @@ impl Budget {
         };
         let taken = self
             .used
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits);
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, fits);
         taken.ok()?;
         self.served.fetch_add(1, Ordering::Relaxed);
         Some(Share::new(self, bytes))

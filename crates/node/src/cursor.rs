@@ -43,6 +43,12 @@ impl Cursor {
         self.skips.count_needed(self.next..self.end)
     }
 
+    /// Returns the offsets that the next search of the broker should cover.
+    pub fn next_scan(&self) -> Range<Offset> {
+        let skipped = self.skips.next_skipped(self.next);
+        self.next..skipped.map_or(self.end, |skipped| skipped.min(self.end))
+    }
+
     /// Moves to the first offset from `next` on that must be read.
     pub fn seek(&mut self, next: Offset) {
         self.next = self.skips.start_from(next);
@@ -134,11 +140,13 @@ mod tests {
         let skips = Skips::decode(&Skips::encode(vec![0..50, 60..90]));
         let mut cursor = Cursor::within(1..95, 0..=9, skips);
         assert_eq!((cursor.next, cursor.remaining()), (50, 15));
+        assert_eq!(cursor.next_scan(), 50..60);
         let data = PartitionData::default().with_records(Some(compacted(50).into()));
         cursor
             .read(data, 100, &mut |_| ControlFlow::Continue(()))
             .unwrap();
         assert_eq!((cursor.next, cursor.remaining()), (90, 5));
+        assert_eq!(cursor.next_scan(), 90..95);
     }
 
     #[test]

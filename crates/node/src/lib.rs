@@ -13,6 +13,7 @@ pub mod history_messages;
 pub mod import_messages;
 pub mod location;
 mod registry;
+pub mod search;
 mod signal;
 pub mod skips;
 mod store;

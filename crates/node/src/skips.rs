@@ -76,6 +76,12 @@ impl Skips {
         range.map_or(end, |range| range.start)
     }
 
+    /// Returns the first skipped offset above `start`.
+    pub fn next_skipped(&self, start: Offset) -> Option<Offset> {
+        let at = self.0.partition_point(|range| range.start <= start);
+        self.0.get(at).map(|range| range.start)
+    }
+
     /// Returns how many of the offsets must be read.
     pub fn count_needed(&self, offsets: Range<Offset>) -> u64 {
         let count = |start: Offset, end: Offset| end.saturating_sub(start).max(0) as u64;

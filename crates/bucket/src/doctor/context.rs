@@ -82,7 +82,7 @@ impl<'a> CheckContext<'a> {
     }
 
     pub(super) fn running(&self) -> Option<&Self> {
-        Some(self).filter(|_| !self.is_stopped.load(Ordering::Relaxed))
+        (!self.is_stopped.load(Ordering::Relaxed)).then_some(self)
     }
 
     /// Returns a key that the clean-up deletes.

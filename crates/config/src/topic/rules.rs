@@ -10,7 +10,7 @@ use crate::storage_class;
 use crate::table_options::TableFormat;
 use crate::topic::inheritance::inherited;
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting};
-use crate::topic::{cheap_defaults, table_columns, tables};
+use crate::topic::{cheap_defaults, index, table_columns, tables};
 
 /// Checks a topic's settings against each other. `config` holds the configured values, not the
 /// effective values.
@@ -51,6 +51,7 @@ pub(crate) fn check_topic(
             "only a tiered topic can have a table",
         ));
     }
+    errors.extend(index::check(config));
     errors.extend(tables::check(config, overrides, broker));
     errors.extend(table_columns::check(config, broker));
     errors

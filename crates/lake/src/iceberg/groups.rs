@@ -58,7 +58,7 @@ impl Groups {
                 .iter()
                 .map(|manifest| (name_of(manifest), &group.versions))
         }));
-        Some((SHARED_KEY, serde_json::to_string(&shared).ok()?)).filter(|_| !shared.is_empty())
+        (!shared.is_empty()).then_some((SHARED_KEY, serde_json::to_string(&shared).ok()?))
     }
 
     pub(super) fn versions(&self) -> Versions {

@@ -156,7 +156,7 @@ impl LogLifecycle {
         let is_harmless = is_harmless && self.local.offsets.log_end() <= end;
         self.has_successor.store(is_harmless, Ordering::Release);
         Succession {
-            old: Some(self).filter(|_| is_harmless),
+            old: is_harmless.then_some(self),
         }
     }
 

@@ -314,7 +314,8 @@ impl Checkpoints {
         let mut stop_summary = None;
         if resume_points.is_none() {
             resume_file::revoke(dir)?;
-            stop_summary = Some(StopSummary::take(dir)).filter(|_| log_dir.was_clean);
+            let taken = StopSummary::take(dir);
+            stop_summary = log_dir.was_clean.then_some(taken);
         }
         Ok(Self {
             recovery: read(checkpoint::RECOVERY_POINT),

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 38] = [
     ("types", &[]),
     ("env", &["types"]),
     ("records", &["types"]),
@@ -23,6 +23,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
     ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
     ("schemas", &["types", "env", "records"]),
+    ("search", &["config", "records", "schemas"]),
     ("zones", &["types", "env", "bucket", "telemetry"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
@@ -86,6 +87,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "lake",
             "recovery",
             "metadata",
+            "search",
+            "schemas",
         ],
     ),
     (
@@ -97,7 +100,6 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "env",
             "metadata",
             "records",
-            "recovery",
             "schemas",
             "security",
             "telemetry",
@@ -142,6 +144,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "transaction-coordinator",
             "types",
             "wire",
+            "search",
         ],
     ),
     (
@@ -161,6 +164,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "types",
             "wire",
             "zones",
+            "search",
         ],
     ),
     (
@@ -197,6 +201,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "telemetry",
             "tiering",
             "types",
+            "search",
+            "schemas",
         ],
     ),
     (
@@ -230,6 +236,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "replay",
             "zones",
             "fetch-session",
+            "search",
+            "schemas",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
@@ -269,6 +277,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 37] = [
             "node",
             "commands",
             "console",
+            "search",
         ],
     ),
     // Only tests import it.
@@ -301,7 +310,8 @@ const RESTRICTED: [(&str, &[&str]); 18] = [
     ("rcgen", &["security"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 12] = [
+const PURE: [&str; 13] = [
+    "search",
     "fetch-session",
     "share",
     "partition",

@@ -1,0 +1,19 @@
+//! Decides which records a search selects, and under which hashes an index finds them, without I/O.
+//!
+//! Commands, the console and brokers all test records with a [`Selector`]. An [`Indexer`] gives a record its
+//! terms, and [`Indexer::query`] gives the terms that a selected record must have.
+#![forbid(unsafe_code)]
+
+mod condition;
+mod criteria;
+mod document;
+mod scalar;
+mod selector;
+mod terms;
+
+pub use criteria::{Criteria, Header, MAX_KEY_BYTES, MAX_KEYS, SelectorError};
+pub use selector::{Selector, Verdict};
+pub use terms::{Indexer, TERMS_VERSION, Term, TermQuery};
+
+#[cfg(test)]
+mod tests;

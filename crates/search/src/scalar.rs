@@ -1,0 +1,73 @@
+//! The value of a field, as conditions compare it and as the index hashes it.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+/// A field's value.
+pub(crate) struct Scalar<'a> {
+    /// The content of a string, or else the JSON.
+    pub(crate) text: Cow<'a, str>,
+    pub(crate) is_string: bool,
+}
+
+/// Equal numbers have the same variant, however they are written.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Number {
+    Whole(i128),
+    Other(f64),
+}
+
+impl<'a> Scalar<'a> {
+    /// Reads one valid JSON value. A string with half of a surrogate pair stays JSON.
+    pub(crate) fn of(json: &'a str) -> Self {
+        let content = json
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"'));
+        let string = content.and_then(|content| match content.contains('\\') {
+            true => serde_json::from_str(json).ok().map(Cow::Owned),
+            false => Some(Cow::Borrowed(content)),
+        });
+        Self {
+            is_string: string.is_some(),
+            text: string.unwrap_or(Cow::Borrowed(json)),
+        }
+    }
+}
+
+impl Number {
+    /// Whole numbers are exact, also with a fraction of zeros.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        if !text.starts_with(|first: char| first.is_ascii_digit() || first == '-') {
+            return None;
+        }
+        let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+        if !fraction.is_empty()
+            && fraction.bytes().all(|digit| digit == b'0')
+            && let Ok(whole) = whole.parse()
+        {
+            return Some(Self::Whole(whole));
+        }
+        let number = text
+            .parse()
+            .ok()
+            .filter(|number: &f64| number.is_finite())?;
+        let is_whole = number.fract() == 0.0 && number.abs() < i128::MAX as f64;
+        Some(match is_whole {
+            true => Self::Whole(number as i128),
+            false => Self::Other(number),
+        })
+    }
+
+    pub(crate) fn compare(self, other: Self) -> Ordering {
+        match (self, other) {
+            (Self::Whole(own), Self::Whole(other)) => own.cmp(&other),
+            (Self::Other(own), Self::Other(other)) => own.total_cmp(&other),
+            (Self::Whole(own), Self::Other(other)) => {
+                // Only the largest whole numbers round to one of the others.
+                let rounded = (own as f64).total_cmp(&other);
+                rounded.then(0.cmp(&own))
+            }
+            (Self::Other(_), Self::Whole(_)) => other.compare(self).reverse(),
+        }
+    }
+}
