@@ -25,7 +25,7 @@ const NEW: Scan = { phase: "starting", messages: [], found: 0, notices: [] };
 /** A new `revision` starts the scan again. */
 export function useScan(path: string, isLive: boolean, revision: number) {
   const [scan, setScan] = useState(NEW);
-  const running = useRef<AbortController>();
+  const running = useRef<AbortController>(undefined);
   const origin = useRef(NEW);
 
   /** Continues after `earlier`, which is an ended scan or `NEW`. */

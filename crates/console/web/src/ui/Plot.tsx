@@ -35,7 +35,7 @@ interface Props {
 
 export function Plot({ label, style, data, describe }: Props) {
   const element = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(undefined);
   const isDark = useStore(darkTheme);
   const [selected, setSelected] = useState(Infinity);
   const index = Math.min(selected, data[0].length - 1);

@@ -1,0 +1,2 @@
+// Declares the style sheets as modules, which esbuild bundles.
+declare module "*.css";
