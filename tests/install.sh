@@ -1,5 +1,5 @@
 #!/bin/bash
-# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node, micromamba and apt; run as root.
+# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python, Node, micromamba and apt; run as root.
 # Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
 # each step is skipped if the checksum of its input files is unchanged.
 #   install.sh           everything that CI needs; the long tests install the rest themselves
@@ -25,6 +25,8 @@ tests=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$tests/../.tools}
 tools=$(realpath -m "$tools")
 web=$(realpath -m "$tests/../crates/console/web")
+python_version=$tests/../.python-version
+python=python$(cat "$python_version")
 minio_package=minio-server=2025.01.20.14.49.07
 registry_package=io.apicurio:apicurio-registry-app:2.6.13.Final:tar.gz:all
 spark_package=pyspark==3.5.6
@@ -52,11 +54,9 @@ step() {
 
 # create_venv DIRECTORY REQUIREMENTS
 create_venv() {
-  # Debian's Python needs a fifth less CPU time than one that was compiled with the default options.
-  local python=/usr/bin/python3.11
-  "$python" -c 'import ensurepip' 2>/dev/null || python=python3
   rm -rf "$1"
-  "$python" -m venv "$1"
+  # pyenv reads .python-version in the current directory.
+  (cd "$tests/.." && "$python" -m venv "$1")
   # The tests import few of the installed modules, and Python compiles those on first use.
   "$1/bin/pip" install -q --no-compile -r "$2"
 }
@@ -71,7 +71,7 @@ install_faust() {
 
 install_kafka() {
   rm -rf "$tools/kafka/lib"
-  mvn -q -B -Dstyle.color=never -f "$tests/kafka/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/kafka/lib"
+  mvn -q -B -Dstyle.color=never -f "$tests/kafka/pom.xml" enforcer:enforce dependency:copy-dependencies "-DoutputDirectory=$tools/kafka/lib"
 }
 
 # The tests take the schemas of the request versions that Kafka 4 has dropped from this jar.
@@ -85,7 +85,7 @@ install_kafka_classes() {
   {
     grep '^[a-z]' "$(dirname "$(dirname "$(readlink -f "$(command -v java)")")")/lib/classlist"
     for jar in "$lib"/{kafka-clients,kafka-tools,kafka-server-common,jackson,log4j,slf4j,argparse4j,jopt}*.jar; do
-      python3 -m zipfile -l "$jar" | sed -n 's/^\([^ ]*\)\.class .*/\1/p' | grep -v META-INF
+      "$tools/venv/bin/python" -m zipfile -l "$jar" | sed -n 's/^\([^ ]*\)\.class .*/\1/p' | grep -v META-INF
     done
   } >"$lib.classes"
   java -XX:+UseSerialGC -Xlog:disable -Xshare:dump "-XX:SharedClassListFile=$lib.classes" "-XX:SharedArchiveFile=$lib.jsa" -cp "$lib/*" >/dev/null
@@ -112,7 +112,7 @@ install_kafka_connect() {
 install_java() {
   rm -rf "$tools/java"
   mkdir -p "$tools/java"
-  javac -Xlint:all -Werror -proc:none -cp "$tools/kafka/lib/*" -d "$tools/java" "$tests"/clients/java/*.java
+  javac --release 25 -Xlint:all -Werror -proc:none -cp "$tools/kafka/lib/*" -d "$tools/java" "$tests"/clients/java/*.java
 }
 
 install_node() {
@@ -154,7 +154,7 @@ provide_minio() {
 install_iceberg() {
   rm -rf "$tools/iceberg"
   mvn -q -B -Dstyle.color=never -f "$tests/iceberg/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/iceberg"
-  javac -proc:none -cp "$tools/iceberg/*" -d "$tools/iceberg" "$tests/iceberg/LoopbackCatalog.java"
+  javac --release 25 -proc:none -cp "$tools/iceberg/*" -d "$tools/iceberg" "$tests/iceberg/LoopbackCatalog.java"
 }
 
 # download ARTIFACT DIRECTORY
@@ -243,11 +243,11 @@ install_burrow() {
 }
 
 if [ "${1:-}" = --python ]; then
-  step python "$tests/requirements.txt"
+  step python "$python_version" "$tests/requirements.txt"
   exit
 fi
 if [ "${1:-}" = --life ]; then
-  step python "$tests/requirements.txt"
+  step python "$python_version" "$tests/requirements.txt"
   step kafka "$tests/kafka/pom.xml"
   step clock "$tests/lib/clock.c"
   exit
@@ -301,7 +301,7 @@ if [ "${1:-}" = --spark ]; then
 fi
 if [ "${1:-}" = --faust ]; then
   mkdir -p "$tools" && exec 9>"$tools/.lock-faust" && flock 9
-  step faust "$tests/faust/requirements.txt"
+  step faust "$python_version" "$tests/faust/requirements.txt"
   exit
 fi
 if [ "${1:-}" = --burrow ]; then
@@ -328,7 +328,7 @@ The system tests install these, unless they are already there:
 TEXT
 fi
 missing=()
-for each in apt-get gcc python3 javac mvn go npm; do
+for each in apt-get gcc "$python" javac mvn go npm; do
   command -v "$each" >/dev/null || missing+=("$each")
 done
 for each in minio cargo-deny helm docker-compose actionlint; do
@@ -345,7 +345,7 @@ if [ ${#packages[@]} -gt 0 ]; then
   install=(apt-get install -qq -y --no-install-recommends "${packages[@]}")
   "${install[@]}" >/dev/null || { apt-get update -qq && "${install[@]}" >/dev/null; }
 fi
-step python "$tests/requirements.txt"
+step python "$python_version" "$tests/requirements.txt"
 # Azurite has many small packages, so download them during the other steps.
 step azurite "$tests/azurite/package-lock.json" &
 azurite=$!

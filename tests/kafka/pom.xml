@@ -37,13 +37,24 @@
         <version>3.11.0</version>
         <configuration><includeScope>runtime</includeScope></configuration>
       </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <configuration>
+          <rules>
+            <requireJavaVersion><version>25</version></requireJavaVersion>
+            <requireMavenVersion><version>3.10</version></requireMavenVersion>
+          </rules>
+        </configuration>
+      </plugin>
     </plugins>
   </build>
   <profiles>
     <profile>
       <!-- A Connect worker with the file source and sink, which are not available for 4.4.0, and MirrorMaker 2. -->
       <id>connect</id>
-      <properties><kafka.version>4.3.1</kafka.version></properties>
+      <properties><kafka.version>4.3.2</kafka.version></properties>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${kafka.version}</version></dependency>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${kafka.version}</version></dependency>
@@ -52,9 +63,9 @@
     </profile>
     <profile>
       <!-- A Kafka with tiered storage, to check the cold parts of the suites against: LocalTieredStorage is in Kafka's
-           test jars, which are available for 4.3.1 but not for 4.4.0. -->
+           test jars, which are available for 4.3.2 but not for 4.4.0. -->
       <id>tiered</id>
-      <properties><kafka.version>4.3.1</kafka.version></properties>
+      <properties><kafka.version>4.3.2</kafka.version></properties>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-storage</artifactId><version>${kafka.version}</version><classifier>test</classifier><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>${kafka.version}</version><classifier>test</classifier><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>

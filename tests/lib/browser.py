@@ -40,7 +40,7 @@ def chromium() -> Iterator[Browser]:
 
 
 @contextlib.contextmanager
-def open_tab(browser: Browser, address: str, scale: float = 1) -> Iterator["Tab"]:
+def open_tab(browser: Browser, address: str, scale: float = 1) -> Iterator[Tab]:
     """Opens a tab with its own cookies. Its time zone is not UTC, so that a local time would show."""
     with browser.new_context(viewport=DESKTOP, timezone_id="Asia/Kolkata", device_scale_factor=scale) as context:
         context.set_default_timeout(TIMEOUT_MS)

@@ -26,7 +26,7 @@ class BulkTopic:
         self.longest_wait_s = 0.0
 
     @classmethod
-    def create(cls, brokers: Any, name: str, partitions: int, **configs: object) -> "BulkTopic":
+    def create(cls, brokers: Any, name: str, partitions: int, **configs: object) -> BulkTopic:
         load.create(brokers, name, partitions, **configs)
         return cls(brokers, name, partitions)
 

@@ -31,7 +31,7 @@ class Row(NamedTuple):
     headers: object
 
     @classmethod
-    def of(cls, it: Any) -> "Row":
+    def of(cls, it: Any) -> Row:
         require(not it.error(), f"{it.topic()}-{it.partition()}: {it.error()}")
         return cls(it.topic(), it.partition(), it.offset(), it.timestamp(), it.key(), it.value(), it.headers())
 

@@ -15,9 +15,7 @@ INEXACT = re.compile(r"floating point `-?(\d{15}|[\d.]+e)")
 
 
 @schemathesis.check
-def described_form_is_taken(
-    _: schemathesis.CheckContext, response: schemathesis.Response, case: "schemathesis.Case[Any]"
-) -> None:
+def described_form_is_taken(_: schemathesis.CheckContext, response: schemathesis.Response, case: schemathesis.Case[Any]) -> None:
     if case.meta and case.meta.generation.mode.is_positive and response.status_code in (400, 422):
         if FORM.search(message := response.json()["message"]) and not INEXACT.search(message):
             raise AssertionError(message)

@@ -58,7 +58,7 @@ SINGLE_NODE = dict.fromkeys(("process.roles", "controller.quorum.voters"))
 CHOOSING_PORTS = threading.Lock()
 
 
-def eventually(condition: Callable[[], T | None], what: str) -> T:
+def eventually[T](condition: Callable[[], T | None], what: str) -> T:
     """Returns the first true value of `condition`. An exception counts as false."""
     found: T = wait_until(condition, what, LIMIT_S, 0.1)
     return found

@@ -43,7 +43,7 @@ class Release:
     version: tuple[int, ...]
 
     @classmethod
-    def parse(cls, text: str) -> "Release":
+    def parse(cls, text: str) -> Release:
         return cls(tuple(map(int, text.split("."))))
 
     @property

@@ -56,7 +56,7 @@ class Fetched:
     """The acquired offsets that have an uncompressed record."""
 
     @classmethod
-    def parse(cls, response: Any) -> "Fetched":
+    def parse(cls, response: Any) -> Fetched:
         found = cls(response, response["ErrorCode"])
         for partition in (each for topic in response["Responses"] for each in topic["Partitions"]):
             found.error, found.ack_error = found.error or partition["ErrorCode"], partition["AcknowledgeErrorCode"]

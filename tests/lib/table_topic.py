@@ -37,7 +37,7 @@ class TableTopic:
         options = {"value": "json", "iceberg_enable": str(bool(catalog)).lower(), **options}
         load.create(site, name, partitions, **PROMPT_TABLE, **{f"strandline_table_{key}": each for key, each in options.items()})
 
-    def send(self, *values: object, **fields: object) -> "TableTopic":
+    def send(self, *values: object, **fields: object) -> TableTopic:
         encoded = (json.dumps(each) if isinstance(each, dict) else each for each in values)
         load.send(
             self.site,

@@ -24,7 +24,7 @@ class Size:
     uploads: int
     producers: int
 
-    def grown(self, dimension: Dimension) -> "Size":
+    def grown(self, dimension: Dimension) -> Size:
         field = {Dimension.AGE: "uploads", Dimension.PARTITIONS: "partitions", Dimension.PRODUCERS: "producers"}.get(dimension)
         return replace(self, **{field: GROWTH * getattr(self, field)}) if field else self
 

@@ -40,7 +40,7 @@ class Usage:
     # The store runs in this process.
     store_cpu_s: float
 
-    def since(self, before: "Usage") -> "Usage":
+    def since(self, before: Usage) -> Usage:
         return Usage(
             self.downloaded_bytes - before.downloaded_bytes,
             self.gets - before.gets,

@@ -35,7 +35,7 @@ class History:
         return json.dumps(fields | {"episodes": self.episodes, "days": self.days}, separators=(",", ":"))
 
     @classmethod
-    def from_json(cls, text: str) -> "History":
+    def from_json(cls, text: str) -> History:
         fields = json.loads(text)
         episodes = tuple(tuple(Step(*step) for step in episode) for episode in fields["episodes"])
         history = cls(fields["seed"], Mix(tuple(fields["features"]), fields["retention_days"]), episodes, fields["days"])
@@ -58,7 +58,7 @@ class History:
     def __str__(self) -> str:
         return "; ".join(" + ".join(step.action for step in episode) for episode in self.episodes) or "no actions"
 
-    def simpler(self) -> Iterator["History"]:
+    def simpler(self) -> Iterator[History]:
         """Yields the histories that lack an episode, an action or features. The largest cuts come first."""
         episodes, features = self.episodes, self.mix.features
         for index in range(len(episodes)):

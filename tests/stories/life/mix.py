@@ -39,13 +39,13 @@ class Mix:
     retention_days: int
 
     @classmethod
-    def draw(cls, chance: random.Random) -> "Mix":
+    def draw(cls, chance: random.Random) -> Mix:
         layout = chance.choices(LAYOUTS, (2, 1, 5))
         drawn = [each for each in OPTIONAL if chance.random() < 0.55]
         features = (each for each in drawn if each not in TABLE_SERVICES or "table" in drawn)
         return cls((*layout, *features), chance.choice((10, 14, 180)))
 
-    def enlarged(self) -> "Mix":
+    def enlarged(self) -> Mix:
         """Returns the mix with hundreds of partitions, on three machines that can lose their power and have room for them."""
         kept = (each for each in self.features if each not in (*LAYOUTS, "small_disks", POWER, LARGE))
         return Mix(("three_replicas", *kept, POWER, LARGE), self.retention_days)

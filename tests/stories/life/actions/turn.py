@@ -22,7 +22,7 @@ OVERLAP_S, CLIENTS_S = 6, 1.5
 
 @dataclass(frozen=True)
 class Action:
-    run: Callable[["Turn"], None]
+    run: Callable[[Turn], None]
     claims: frozenset[str]
     needs: str | None
     """A feature of the mix."""
@@ -32,17 +32,17 @@ class Action:
 ACTIONS: dict[str, Action] = {}
 
 
-def action(*claims: str, needs: str | None = None, weight: float = 1) -> Callable[[Callable[["Turn"], None]], None]:
+def action(*claims: str, needs: str | None = None, weight: float = 1) -> Callable[[Callable[[Turn], None]], None]:
     """Adds a function to the actions. It must end its fault, and leave all nodes started."""
 
-    def register(run: Callable[["Turn"], None]) -> None:
+    def register(run: Callable[[Turn], None]) -> None:
         ACTIONS[run.__name__] = Action(run, frozenset((run.__name__, *claims)), needs, weight)
 
     return register
 
 
 class Turn:
-    def __init__(self, stage: Stage, name: str, seed: int, episode: list["Turn"]) -> None:
+    def __init__(self, stage: Stage, name: str, seed: int, episode: list[Turn]) -> None:
         self.stage, self.name, self.chance, self.episode = stage, name, random.Random(seed), episode
         self.site, self.ledger, self.operator, self.waits = stage.site, stage.ledger, stage.operator, stage.waits
         self.number = self.chance.choice(list(self.site.nodes))

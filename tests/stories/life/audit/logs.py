@@ -25,7 +25,7 @@ Views = dict[Place, View]
 Positions = list[tuple[consumers.Consumption, Place, int]]
 
 
-def together(jobs: Iterable[Callable[[], T]]) -> list[T]:
+def together[T](jobs: Iterable[Callable[[], T]]) -> list[T]:
     with ThreadPoolExecutor(12) as threads:
         return list(threads.map(lambda job: job(), jobs))
 

@@ -39,7 +39,7 @@ class Finding(NamedTuple):
 
 @dataclass(eq=False)
 class Transaction:
-    writes: list["Write"] = field(default_factory=list)
+    writes: list[Write] = field(default_factory=list)
     asked_at: float = NEVER
     """When the client first asked for the commit."""
     committed_at: float = NEVER
@@ -47,7 +47,7 @@ class Transaction:
     name: str | None = None
     """The transactional id."""
 
-    def split(self) -> list["Transaction"]:
+    def split(self) -> list[Transaction]:
         """Moves the writes to one transaction for each partition, and returns these."""
         parts: dict[Place, Transaction] = {}
         for write in self.writes:
