@@ -20,6 +20,7 @@ LICENCE_FILE = re.compile(r"(?i)((un)?licen[cs]e|copying|copyright|notice)(?!.*\
 NOT_LINKED = {".github", "contrib", "examples", "programs", "tests"}
 # These crates leave out the licence file of their repository.
 MISSING_LICENCES = dict.fromkeys(("base64-simd", "vsimd"), ROOT / "deploy/licences/simd.txt")
+MISSING_LICENCES["mimalloc"] = ROOT / "deploy/licences/mimalloc.txt"
 HEAD = """\
 # Dependencies
 

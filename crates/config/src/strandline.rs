@@ -1,5 +1,7 @@
 //! The table of Strandline-specific settings (`strandline.*`).
 
+pub(crate) mod named_rates;
+
 use crate::data_removal::Direction::Falls;
 use crate::data_removal::RemovalKind::Expiry;
 use crate::data_removal::when;
@@ -96,13 +98,13 @@ settings! {
     "Maximum number of reads per second from the cold tier, for all consumers of this broker together. A Fetch request needs one read per cold partition. The readers share the rate fairly."
     remote_fetch_max_requests_per_second: i64 = long("strandline.remote.fetch.max.requests.per.second", "9223372036854775807").at_least(1).dynamic().keeps_data();
     "Bytes per second and broker from the cold tier for single users, such as `alice:10485760,*:1048576`. The name `*` gives every other user that limit."
-    remote_fetch_user_bytes_per_second: String = string("strandline.remote.fetch.user.bytes.per.second", "").check("STRING, comma-separated `user:rate` pairs", crate::named_rates::is_user_rates).dynamic().keeps_data();
+    remote_fetch_user_bytes_per_second: String = string("strandline.remote.fetch.user.bytes.per.second", "").check("STRING, comma-separated `user:rate` pairs", named_rates::is_user_rates).dynamic().keeps_data();
     "Reads per second and broker from the cold tier for single users, such as `alice:50,*:10`. The name `*` gives every other user that limit."
-    remote_fetch_user_requests_per_second: String = string("strandline.remote.fetch.user.requests.per.second", "").check("STRING, comma-separated `user:rate` pairs", crate::named_rates::is_user_rates).dynamic().keeps_data();
+    remote_fetch_user_requests_per_second: String = string("strandline.remote.fetch.user.requests.per.second", "").check("STRING, comma-separated `user:rate` pairs", named_rates::is_user_rates).dynamic().keeps_data();
     "Bytes per second and broker from the cold tier for single consumer groups, such as `reports:10485760,audit:1048576`. The members of a group share its limit."
-    remote_fetch_group_bytes_per_second: String = string("strandline.remote.fetch.group.bytes.per.second", "").check("STRING, comma-separated `group:rate` pairs", crate::named_rates::is_group_rates).dynamic().keeps_data();
+    remote_fetch_group_bytes_per_second: String = string("strandline.remote.fetch.group.bytes.per.second", "").check("STRING, comma-separated `group:rate` pairs", named_rates::is_group_rates).dynamic().keeps_data();
     "Reads per second and broker from the cold tier for single consumer groups, such as `reports:50,audit:10`. The members of a group share its limit."
-    remote_fetch_group_requests_per_second: String = string("strandline.remote.fetch.group.requests.per.second", "").check("STRING, comma-separated `group:rate` pairs", crate::named_rates::is_group_rates).dynamic().keeps_data();
+    remote_fetch_group_requests_per_second: String = string("strandline.remote.fetch.group.requests.per.second", "").check("STRING, comma-separated `group:rate` pairs", named_rates::is_group_rates).dynamic().keeps_data();
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. If it is not set, topics with the cheap defaults use a seventh of their retention, between an hour and a day."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic().default_of(TOPIC_SETTINGS);
     "Default of the topic setting `strandline.tier.outage.policy`."

@@ -5,6 +5,7 @@
 pub(crate) mod cheap_defaults;
 mod compacted;
 mod index;
+pub(crate) mod index_fields;
 pub(crate) mod inheritance;
 mod resolve;
 mod rules;

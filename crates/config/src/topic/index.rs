@@ -1,8 +1,8 @@
 //! Checks and reads `strandline.index`.
 
 use crate::error::{ConfigError, Origin, quote};
-use crate::index_fields::IndexField;
 use crate::topic::TopicConfig;
+use crate::topic::index_fields::IndexField;
 
 impl TopicConfig {
     /// Parses `strandline.index`. A topic without an index has no fields.
