@@ -40,12 +40,12 @@ static struct shift none;
 static volatile struct shift *shift = &none;
 static int moves_timers;
 
-__attribute__((constructor)) static void map_shift(void) {
+[[gnu::constructor]] static void map_shift(void) {
   int file = open(getenv("CLOCK_SHIFT_FILE"), O_RDONLY);
-  shift = mmap(NULL, lseek(file, 0, SEEK_END), PROT_READ, MAP_SHARED, file, 0);
+  shift = mmap(nullptr, lseek(file, 0, SEEK_END), PROT_READ, MAP_SHARED, file, 0);
   if (shift == MAP_FAILED) abort();
   close(file);
-  moves_timers = getenv("CLOCK_SHIFT_TIMERS") != NULL;
+  moves_timers = getenv("CLOCK_SHIFT_TIMERS") != nullptr;
 }
 
 static int64_t shift_of(clockid_t clock) {

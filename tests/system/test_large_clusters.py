@@ -88,7 +88,9 @@ def batch_from(producer_id):
 
 @pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
 def test_32_processors_check_replicate_and_export_in_parallel(operate, tmp_path):
-    subprocess.run(["gcc", "-shared", "-fPIC", "-o", tmp_path / "processors.so", ROOT / "tests/lib/processors.c"], check=True)
+    subprocess.run(
+        ["gcc", "-std=gnu23", "-shared", "-fPIC", "-o", tmp_path / "processors.so", ROOT / "tests/lib/processors.c"], check=True
+    )
     site = operate(3, DEFAULT_WAITS, env={**S3Server.environment(), "LD_PRELOAD": str(tmp_path / "processors.so")}).start()
     create(site, "wide", 48, {}, [1, 2])
     # Each partition stays below the size that a cut tiers, and all together need a second lane.

@@ -1,9 +1,9 @@
 #!/bin/bash
-# Builds the load programs into the folder named by the argument; needs gcc and Debian's librdkafka-dev.
+# Builds the load programs into the folder named by the argument; needs GCC 16 and Debian's librdkafka-dev.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "$1"
-warnings=(-std=gnu11 -O2 -g -Wall -Wextra -Werror)
+warnings=(-std=gnu23 -O2 -g -Wall -Wextra -Werror)
 case $(uname -m) in
   x86_64) crc=-msse4.2 ;;
   aarch64) crc=-march=armv8-a+crc ;;

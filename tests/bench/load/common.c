@@ -35,7 +35,7 @@ const char *option(const char *name, const char *otherwise) {
 }
 
 int64_t option_number(const char *name, int64_t otherwise) {
-  const char *text = option(name, NULL);
+  const char *text = option(name, nullptr);
   if (!text) return otherwise;
   char *end;
   errno = 0;
@@ -50,7 +50,7 @@ const char *option_property(int *at) {
       *at = i + 2;
       return words[i + 1];
     }
-  return NULL;
+  return nullptr;
 }
 
 double now_s(void) {
@@ -67,7 +67,7 @@ double cpu_s(void) {
 
 void sleep_until(double monotonic_s) {
   struct timespec t = {.tv_sec = (time_t)monotonic_s, .tv_nsec = (long)((monotonic_s - (double)(time_t)monotonic_s) * 1e9)};
-  while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR) continue;
+  while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, nullptr) == EINTR) continue;
 }
 
 static void too_late(int signal_number) {

@@ -4,13 +4,13 @@
 
 #include <stdint.h>
 
-void die(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
+[[noreturn, gnu::format(printf, 1, 2)]] void die(const char *format, ...);
 
 /* Stores argv. Every lookup scans it, which is fast enough for a few options. */
 void options_init(int argc, char **argv);
 const char *option(const char *name, const char *otherwise);
 int64_t option_number(const char *name, int64_t otherwise);
-/* Returns the next `--property key=value`, or NULL, and advances *at. Set *at to 0 before the first call. */
+/* Returns the next `--property key=value`, or nullptr, and advances *at. Set *at to 0 before the first call. */
 const char *option_property(int *at);
 
 double now_s(void);      /* monotonic seconds */

@@ -62,7 +62,7 @@ static void *consume_one(void *argument) {
   struct run *run = argument;
   const char *name = option("topic", "bench");
   connect_consumer(run);
-  rd_kafka_topic_t *topic = rd_kafka_topic_new(run->client, name, NULL);
+  rd_kafka_topic_t *topic = rd_kafka_topic_new(run->client, name, nullptr);
   rd_kafka_queue_t *queue = rd_kafka_queue_new(run->client);
   plan(run, name);
   pthread_barrier_wait(run->assigned);
@@ -74,7 +74,7 @@ static void *consume_one(void *argument) {
   rd_kafka_queue_destroy(queue);
   rd_kafka_topic_destroy(topic);
   rd_kafka_destroy(run->client);
-  return NULL;
+  return nullptr;
 }
 
 void consume(void) {
@@ -83,10 +83,10 @@ void consume(void) {
   struct run *runs = calloc((size_t)consumers, sizeof *runs);
   pthread_t *threads = calloc((size_t)consumers, sizeof *threads);
   pthread_barrier_t assigned;
-  if (!runs || !threads || pthread_barrier_init(&assigned, NULL, (unsigned)consumers + 1)) die("out of memory");
+  if (!runs || !threads || pthread_barrier_init(&assigned, nullptr, (unsigned)consumers + 1)) die("out of memory");
   for (int i = 0; i < consumers; i++) {
     runs[i] = (struct run){.partitions = (int32_t)option_number("partitions", 1), .size = option_number("size", 0), .assigned = &assigned};
-    if (pthread_create(&threads[i], NULL, consume_one, &runs[i])) die("cannot create a thread");
+    if (pthread_create(&threads[i], nullptr, consume_one, &runs[i])) die("cannot create a thread");
   }
   pthread_barrier_wait(&assigned);
   double cpu = cpu_s();
@@ -96,7 +96,7 @@ void consume(void) {
   double first = 0, last = 0, started = 0;
   int64_t messages = 0, bytes = 0;
   for (int i = 0; i < consumers; i++) {
-    pthread_join(threads[i], NULL);
+    pthread_join(threads[i], nullptr);
     if (started == 0 || runs[i].started < started) started = runs[i].started;
     if (first == 0 || runs[i].first < first) first = runs[i].first;
     if (runs[i].last > last) last = runs[i].last;

@@ -61,7 +61,7 @@ static int connected_to_peer(int peer_sends) {
   pid_t child = fork();
   check(child, "fork");
   if (child == 0) peer(ntohs(address.sin_port), peer_sends);
-  int s = accept(listener, NULL, NULL);
+  int s = accept(listener, nullptr, nullptr);
   check(s, "accept");
   close(listener);
   /* Select Reno to disable TCP pacing, as the broker does for local connections. */
@@ -71,7 +71,7 @@ static int connected_to_peer(int peer_sends) {
 
 /* Reads a complete piece before processing it, like a broker that waits for a complete frame. */
 static void receive(int s, int file) {
-  static volatile uint32_t sum;
+  [[maybe_unused]] static volatile uint32_t sum;
   for (int64_t left = total; left > 0;) {
     size_t want = left < (int64_t)piece ? (size_t)left : piece, have = 0;
     while (have < want) {
@@ -114,7 +114,7 @@ static off_t fill(int file) {
 int main(int argc, char **argv) {
   options_init(argc, argv);
   limit_seconds(option_number("limit", 120));
-  const char *mode = argc > 1 ? argv[1] : "", *path = option("file", NULL);
+  const char *mode = argc > 1 ? argv[1] : "", *path = option("file", nullptr);
   piece = (size_t)option_number("piece", 128 << 10);
   total = option_number("bytes", 1000000000);
   buffer = malloc(piece);
@@ -138,7 +138,7 @@ int main(int argc, char **argv) {
   double spent = cpu_s() - cpu, took = now_s() - started;
   close(s);
   if (path) unlink(path);
-  while (wait(NULL) > 0) continue;
+  while (wait(nullptr) > 0) continue;
   printf("{\"cpu_s_per_gb\":%.4f,\"mb_per_s\":%.1f}\n", spent / ((double)total / 1e9), (double)total / 1e6 / took);
   return 0;
 }

@@ -11,7 +11,7 @@ enum { POOL = 32 << 20, SHORTEST_LINE = 128, LONGEST_LINE = 512 };
 
 static uint8_t *pool;
 static size_t size, windows;
-/* The offset of each line, and the end of the last. NULL if all values have the same size. */
+/* The offset of each line, and the end of the last. nullptr if all values have the same size. */
 static uint32_t *line_starts;
 static uint64_t state = 0x9E3779B97F4A7C15u;
 

@@ -11,7 +11,7 @@ int main(int argc, char **argv) {
   long mib = argc > 1 ? atol(argv[1]) : 0;
   if (mib <= 0) die("usage: prime MIB");
   size_t length = (size_t)mib << 20;
-  char *memory = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  char *memory = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) die("out of memory");
   /* Request huge pages, because they come from the large free blocks that the VM returns to the host. */
   madvise(memory, length, MADV_HUGEPAGE);

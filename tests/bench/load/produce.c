@@ -72,7 +72,7 @@ static void send_chunk(rd_kafka_topic_t *topic, struct run *run, int32_t partiti
 static void *produce_one(void *argument) {
   struct run *run = argument;
   rd_kafka_t *client = connect_producer(run);
-  rd_kafka_topic_t *topic = rd_kafka_topic_new(client, option("topic", "bench"), NULL);
+  rd_kafka_topic_t *topic = rd_kafka_topic_new(client, option("topic", "bench"), nullptr);
   const struct rd_kafka_metadata *metadata;
   rd_kafka_resp_err_t error = rd_kafka_metadata(client, 0, topic, &metadata, 30000);
   if (error) die("metadata: %s", rd_kafka_err2str(error));
@@ -93,7 +93,7 @@ static void *produce_one(void *argument) {
   run->ended = now_s();
   rd_kafka_topic_destroy(topic);
   rd_kafka_destroy(client);
-  return NULL;
+  return nullptr;
 }
 
 void produce(void) {
@@ -105,19 +105,19 @@ void produce(void) {
   struct run *runs = calloc((size_t)producers, sizeof *runs);
   pthread_t *threads = calloc((size_t)producers, sizeof *threads);
   if (!runs || !threads) die("out of memory");
-  if (pthread_barrier_init(&all_connected, NULL, (unsigned)producers)) die("cannot create a barrier");
+  if (pthread_barrier_init(&all_connected, nullptr, (unsigned)producers)) die("cannot create a barrier");
   double cpu = cpu_s();
   for (int i = 0; i < producers; i++) {
     runs[i] = (struct run){.messages = messages / producers + (i < messages % producers),
                            .seconds = seconds,
                            .partitions = (int32_t)option_number("partitions", 1), .first_partition = i,
                            .keys = option_number("keys", 0), .bytes_per_s = (double)option_number("rate", 0) / (double)producers};
-    if (pthread_create(&threads[i], NULL, produce_one, &runs[i])) die("cannot create a thread");
+    if (pthread_create(&threads[i], nullptr, produce_one, &runs[i])) die("cannot create a thread");
   }
   int64_t sent = 0, bytes = 0;
   double started = 0, ended = 0;
   for (int i = 0; i < producers; i++) {
-    pthread_join(threads[i], NULL);
+    pthread_join(threads[i], nullptr);
     if (i == 0 || runs[i].started < started) started = runs[i].started;
     if (runs[i].ended > ended) ended = runs[i].ended;
     sent += runs[i].sent;
