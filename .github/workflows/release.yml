@@ -22,7 +22,7 @@ jobs:
     container: rust:1.100-bookworm
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with the version
@@ -34,7 +34,7 @@ jobs:
       - run: deploy/release.sh --arch ${{ matrix.arch }}
       # An artifact loses the modes of its files.
       - run: tar --create --file ${{ matrix.arch }}.tar --directory target/dist ${{ matrix.arch }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: ${{ matrix.arch }}.tar
@@ -50,10 +50,10 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           path: target/dist
           merge-multiple: true
