@@ -1,5 +1,5 @@
 #!/bin/bash
-# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python, Node, micromamba and apt; run as root.
+# Installs the test dependencies on a machine that has the tools that CONTRIBUTING.md lists; run as root.
 # Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
 # each step is skipped if the checksum of its input files is unchanged.
 #   install.sh           everything that CI needs; the long tests install the rest themselves
@@ -10,7 +10,8 @@
 #   install.sh --minio   only MinIO
 #   install.sh --console  only the packages that build and check the console
 #   install.sh --tables  only Iceberg's catalogue and the schema registry
-#   install.sh --spark   only Spark and its Kafka source, which long tests need
+#   install.sh --spark   only Spark with Iceberg, which long tests of tables need
+#   install.sh --spark-kafka  only Spark with its Kafka source, which long tests need
 #   install.sh --debezium  only Debezium and PostgreSQL, which a long test of tables needs
 #   install.sh --connect  only Kafka Connect and MirrorMaker, which long tests need
 #   install.sh --sarama  only the client Sarama, which long tests need
@@ -28,14 +29,17 @@ web=$(realpath -m "$tests/../crates/console/web")
 python_version=$tests/../.python-version
 python=python$(cat "$python_version")
 minio_package=minio-server=2025.01.20.14.49.07
-registry_package=io.apicurio:apicurio-registry-app:2.6.13.Final:tar.gz:all
-spark_package=pyspark==3.5.6
+registry_package=io.apicurio:apicurio-registry-app:3.3.3:tar.gz:all
+# The old releases of Iceberg, which must be able to read the tables, need Spark 3.5.
+spark_package=pyspark==3.5.10
 spark_iceberg_versions=(1.7.1 1.9.2)
+spark_kafka_package=pyspark==4.3.0
+# The versions of the last two are those that this Spark is built with.
 spark_kafka_jars=(
-  org.apache.spark:spark-sql-kafka-0-10_2.12:3.5.7
-  org.apache.spark:spark-token-provider-kafka-0-10_2.12:3.5.7
-  org.apache.kafka:kafka-clients:3.4.1
-  org.apache.commons:commons-pool2:2.11.1
+  org.apache.spark:spark-sql-kafka-0-10_2.13:4.3.0
+  org.apache.spark:spark-token-provider-kafka-0-10_2.13:4.3.0
+  org.apache.kafka:kafka-clients:3.9.2
+  org.apache.commons:commons-pool2:2.13.1
 )
 # The pattern leaves Debian's revision open, which differs between architectures.
 burrow_package='burrow=1.2.1-*'
@@ -88,7 +92,8 @@ install_kafka_classes() {
       "$tools/venv/bin/python" -m zipfile -l "$jar" | sed -n 's/^\([^ ]*\)\.class .*/\1/p' | grep -v META-INF
     done
   } >"$lib.classes"
-  java -XX:+UseSerialGC -Xlog:disable -Xshare:dump "-XX:SharedClassListFile=$lib.classes" "-XX:SharedArchiveFile=$lib.jsa" -cp "$lib/*" >/dev/null
+  java -XX:+UseSerialGC --enable-native-access=ALL-UNNAMED -Xlog:disable -Xshare:dump \
+    "-XX:SharedClassListFile=$lib.classes" "-XX:SharedArchiveFile=$lib.jsa" -cp "$lib/*" >/dev/null
 }
 
 install_kafka_tiered() {
@@ -96,12 +101,17 @@ install_kafka_tiered() {
   mvn -q -B -Dstyle.color=never -Ptiered -f "$tests/kafka/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/kafka/lib-tiered"
 }
 
+# For the programs that tests/lib/old_java.py names.
+provide_old_java() {
+  compgen -G '/usr/lib/jvm/java-17-openjdk-*/bin/java' >/dev/null || apt-get install -qq -y --no-install-recommends openjdk-17-jre-headless >/dev/null
+}
+
 install_sources() {
   rm -rf "$tools/sources"
   for each in 2.1 2.6 3.7 3.9; do
     mvn -q -B -Dstyle.color=never "-P$each" -f "$tests/kafka/sources.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/sources/$each"
   done
-  javac -proc:none -cp "$tools/sources/3.7/*" -d "$tools/sources/3.7" "$tests/kafka/SlowTieredStorage.java"
+  javac --release 17 -proc:none -cp "$tools/sources/3.7/*" -d "$tools/sources/3.7" "$tests/kafka/SlowTieredStorage.java"
 }
 
 install_kafka_connect() {
@@ -183,6 +193,7 @@ install_spark() {
 
 install_spark_kafka() {
   rm -rf "$tools/spark-kafka"
+  "$tools/venv/bin/pip" install -q --no-compile --target "$tools/spark-kafka" "$spark_kafka_package"
   for each in "${spark_kafka_jars[@]}"; do
     download "$each" "$tools/spark-kafka"
   done
@@ -198,7 +209,7 @@ install_debezium() {
 install_flink() {
   rm -rf "$tools/flink"
   mvn -q -B -Dstyle.color=never -f "$tests/flink/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/flink"
-  javac -proc:none -cp "$tools/flink/*" -d "$tools/flink" "$tests/flink/ExactCopy.java"
+  javac --release 25 -proc:none -cp "$tools/flink/*" -d "$tools/flink" "$tests/flink/ExactCopy.java"
 }
 
 install_go() {
@@ -219,7 +230,7 @@ install_bench() {
 
 install_clock() {
   mkdir -p "$tools/bin"
-  gcc -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/lib/clock.c" -ldl
+  gcc -std=gnu23 -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/lib/clock.c" -ldl
 }
 
 # unpack PACKAGE DIRECTORY: unpacks a Debian package, because installing it would start a server.
@@ -271,6 +282,7 @@ fi
 if [ "${1:-}" = --sources ]; then
   # Several tests may ask at once.
   mkdir -p "$tools" && exec 9>"$tools/.lock-sources" && flock 9
+  provide_old_java
   step sources "$tests"/kafka/{sources.xml,SlowTieredStorage.java}
   exit
 fi
@@ -295,8 +307,13 @@ if [ "${1:-}" = --debezium ]; then
 fi
 if [ "${1:-}" = --spark ]; then
   mkdir -p "$tools" && exec 9>"$tools/.lock-spark" && flock 9
+  provide_old_java
   step spark <(echo "$spark_package" "${spark_iceberg_versions[@]}")
-  step spark_kafka <(echo "${spark_kafka_jars[@]}")
+  exit
+fi
+if [ "${1:-}" = --spark-kafka ]; then
+  mkdir -p "$tools" && exec 9>"$tools/.lock-spark-kafka" && flock 9
+  step spark_kafka <(echo "$spark_kafka_package" "${spark_kafka_jars[@]}")
   exit
 fi
 if [ "${1:-}" = --faust ]; then
@@ -350,7 +367,8 @@ step python "$python_version" "$tests/requirements.txt"
 step azurite "$tests/azurite/package-lock.json" &
 azurite=$!
 step kafka "$tests/kafka/pom.xml"
-step kafka_classes "$tests/kafka/pom.xml"
+# An archive works only with the JVM that has written it.
+step kafka_classes "$tests/kafka/pom.xml" <(java --version)
 step kafka_schemas "$tests/kafka/pom.xml"
 if [ "${1:-}" = --tiered ]; then step kafka_tiered "$tests/kafka/pom.xml"; fi
 step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java

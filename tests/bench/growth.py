@@ -57,7 +57,9 @@ def run(size: Size, rows: Sequence[Row]) -> Results:
             for brokers in {row.brokers for row in rows}
             for dimension in COLUMNS
         ]
-        pool = stack.enter_context(ProcessPoolExecutor(len(sites), initializer=die_with_parent))
+        # A fork server would be the workers' parent, and `die_with_parent` must follow this process.
+        forking = multiprocessing.get_context("fork")
+        pool = stack.enter_context(ProcessPoolExecutor(len(sites), forking, initializer=die_with_parent))
         running = {
             pool.submit(measure, site, [row for row in rows if row.brokers == len(site.nodes)]): dimension
             for dimension, site in sites

@@ -1,4 +1,4 @@
-<!-- Flink with its connector for Kafka. -->
+<!-- Flink with its connector for Kafka, whose latest release is built for Flink 2.2. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>strandline</groupId>

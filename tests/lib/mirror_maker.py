@@ -5,6 +5,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+import old_java
 import programs
 from broker import ROOT, TOOLS
 
@@ -24,7 +25,8 @@ def command(*jvm_options: str, release: str = NEWEST) -> list[str]:
     logging = f"-Dlog4j2.configurationFile={ROOT}/tests/kafka/log4j2.properties"
     _, folder = RELEASES[release]
     jars = f"{TOOLS.absolute()}/{folder}/*"
-    return ["java", *jvm_options, logging, "-cp", jars, "org.apache.kafka.connect.mirror.MirrorMaker"]
+    java = "java" if release == NEWEST else old_java.program()
+    return [java, *jvm_options, logging, "-cp", jars, "org.apache.kafka.connect.mirror.MirrorMaker"]
 
 
 def running(

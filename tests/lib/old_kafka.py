@@ -9,6 +9,7 @@ from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
 import load
+import old_java
 from broker import ROOT, TOOLS, Broker
 from checks import require
 from import_source import Source
@@ -16,7 +17,7 @@ from import_steps import write_properties
 from operated import LIMIT_S, Record, Settings
 
 # ZooKeeper's admin server would listen on all interfaces.
-JAVA = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false"]
+JVM = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false"]
 ONE_REPLICA = {
     **{f"{name}.replication.factor": 1 for name in ("offsets.topic", "transaction.state.log")},
     **{f"{name}.num.partitions": 2 for name in ("offsets.topic", "transaction.state.log")},
@@ -39,7 +40,7 @@ class ZooKeeper(Broker):
 
     def command(self) -> list[str]:
         file = write_properties(self.dir / "server.properties", self.properties())
-        return [*JAVA, "-cp", f"{self.jars}:{self.jars}/*", self.main, str(file)]
+        return [old_java.program(), *JVM, "-cp", f"{self.jars}:{self.jars}/*", self.main, str(file)]
 
     def ready(self) -> bool:
         with socket.create_connection(("127.0.0.1", self.port), 5):

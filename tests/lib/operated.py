@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import logfile
 import messages
@@ -21,7 +21,6 @@ from checks import require, wait_until
 from cluster import RACK_AWARE, Cluster, Node
 from s3_server import S3Server
 
-T = TypeVar("T")
 Record = tuple[bytes | None, bytes | None]
 """A key and a value."""
 Records = dict[int, Record]

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import old_java
 from broker import ROOT, TOOLS
 
 
@@ -17,6 +18,7 @@ def run(iceberg: str, catalog: str, statements: list[str]) -> list[Any]:
     subprocess.run(["bash", ROOT / "tests/install.sh", "--spark"], check=True)
     with tempfile.TemporaryDirectory() as folder:
         variables = {**os.environ, "PYTHONPATH": str(TOOLS / "spark"), "SPARK_LOCAL_IP": "127.0.0.1", "TZ": "UTC"}
+        variables["JAVA_HOME"] = str(old_java.home())
         subprocess.run([sys.executable, __file__, iceberg, catalog, *statements], cwd=folder, env=variables, check=True)
         return list(pickle.loads(Path(folder, "results").read_bytes()))
 

@@ -32,8 +32,8 @@ def streams(bootstrap: str, folder: Path, **queries: Options) -> dict[str, Rows]
 
 
 def _run(mode: str, bootstrap: str, folder: Path, queries: Mapping[str, Options]) -> dict[str, Rows]:
-    programs.install("--spark")
-    variables = {"PYTHONPATH": str(TOOLS.absolute() / "spark"), "SPARK_LOCAL_IP": "127.0.0.1"}
+    programs.install("--spark-kafka")
+    variables = {"PYTHONPATH": str(TOOLS.absolute() / "spark-kafka"), "SPARK_LOCAL_IP": "127.0.0.1"}
     line = [sys.executable, __file__, mode, bootstrap, json.dumps(queries), f"{TOOLS.absolute()}/spark-kafka/*"]
     with programs.running(line, folder / "spark.log", variables) as process:
         require(process.wait(LIMIT_S) == 0, "Spark has failed")

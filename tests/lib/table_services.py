@@ -36,7 +36,7 @@ def apache_catalog() -> contextlib.AbstractContextManager[str]:
 
 def apicurio() -> contextlib.AbstractContextManager[str]:
     """Yields the URL of the Confluent-compatible API."""
-    [jar] = (TOOLS / "registry").glob("*-runner.jar")
-    return _server(
-        ["-Dquarkus.http.host=127.0.0.1", "-Dquarkus.http.port={port}", "-jar", str(jar)], "/apis/ccompat/v7", "/subjects"
-    )
+    api = ["-Dquarkus.http.host=127.0.0.1", "-Dquarkus.http.port={port}"]
+    # The management interface would listen on port 9000 of all interfaces.
+    management = ["-Dquarkus.management.host=127.0.0.1", "-Dquarkus.management.port=0"]
+    return _server([*api, *management, "-jar", f"{TOOLS}/registry/quarkus-run.jar"], "/apis/ccompat/v7", "/subjects")

@@ -1,8 +1,9 @@
 // The kafkajs adapter. Its commands are described in ../python/adapter.py.
 'use strict'
 const fs = require('fs')
+const { promisify } = require('util')
+const zlib = require('zlib')
 const lz4 = require('lz4-napi')
-const zstd = require('@mongodb-js/zstd')
 const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = require('kafkajs')
 const Snappy = require('kafkajs-snappy')
 
@@ -12,8 +13,8 @@ CompressionCodecs[CompressionTypes.LZ4] = () => ({
   decompress: (buffer) => lz4.decompressFrame(buffer),
 })
 CompressionCodecs[CompressionTypes.ZSTD] = () => ({
-  compress: (encoder) => zstd.compress(encoder.buffer, 3),
-  decompress: (buffer) => zstd.decompress(buffer),
+  compress: (encoder) => promisify(zlib.zstdCompress)(encoder.buffer),
+  decompress: (buffer) => promisify(zlib.zstdDecompress)(buffer),
 })
 const CODECS = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 }
 

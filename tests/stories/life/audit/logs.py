@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
-from typing import TypeVar
 
 from kafka.record.default_records import DefaultRecordBatch
 
@@ -20,7 +19,6 @@ from life.oracle.facts import Finding, Place, Transaction, View
 from life.stage import Stage
 from life.waits import Unmet
 
-T = TypeVar("T")
 Views = dict[Place, View]
 Positions = list[tuple[consumers.Consumption, Place, int]]
 
