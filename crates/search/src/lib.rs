@@ -7,11 +7,13 @@
 mod condition;
 mod criteria;
 mod document;
+mod key_encoding;
 mod scalar;
 mod selector;
 mod terms;
 
 pub use criteria::{Criteria, Header, MAX_KEY_BYTES, MAX_KEYS, SelectorError};
+pub use key_encoding::KeyEncoding;
 pub use selector::{Selector, Verdict};
 pub use terms::{Indexer, TERMS_VERSION, Term, TermQuery};
 
