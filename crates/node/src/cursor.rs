@@ -1,9 +1,8 @@
 //! Selects the records that a consumer sees in a partition's fetch responses, without I/O.
 
-use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range, RangeInclusive};
 
-use strandline_records::{BatchError, EndTransactionMarker, Record, records, take_fetched};
+use strandline_records::{AbortedBatches, BatchError, Record, records, take_fetched};
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
 
@@ -64,26 +63,14 @@ impl Cursor {
     ) -> Result<(), BatchError> {
         let mut bytes = data.records.unwrap_or_default();
         let aborted = data.aborted_transactions.iter().flatten();
-        let mut aborted = BTreeSet::from_iter(
+        let mut aborted = AbortedBatches::new(
             aborted.map(|transaction| (transaction.producer_id.0, transaction.first_offset)),
         );
         while self.next < self.end
             && let Some(batch) = take_fetched(&mut bytes, max_decompressed_bytes)?
         {
             let header = batch.header();
-            let begun =
-                (header.producer_id, Offset::MIN)..=(header.producer_id, header.last_offset());
-            if header.attributes.is_control() {
-                // Compaction can leave a control batch without its marker.
-                if header.record_count > 0
-                    && EndTransactionMarker::of_batch(&batch)?
-                        .is_some_and(|marker| !marker.committed)
-                {
-                    aborted.extract_if(begun, |_| true).for_each(drop);
-                }
-            } else if header.record_count > 0
-                && !(header.attributes.is_transactional() && aborted.range(begun).next().is_some())
-            {
+            if aborted.has_visible_records(&batch)? {
                 for record in records(&batch, max_decompressed_bytes)? {
                     let record = record?;
                     if (self.next..self.end).contains(&record.offset)

@@ -79,6 +79,10 @@ impl Attributes {
         Self(self.0 | Self::DELETE_HORIZON)
     }
 
+    pub(crate) fn without_compression(self) -> Self {
+        Self(self.0 & !7)
+    }
+
     /// Creates attributes from a codec and flags.
     pub fn new(
         compression: Compression,

@@ -5,6 +5,8 @@
 //! timestamp deltas.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+pub(crate) mod select;
+
 use bytes::Bytes;
 use strandline_types::{NO_TIMESTAMP, Offset, TimestampType};
 
@@ -67,6 +69,8 @@ struct RecordSlice<'a> {
     end: usize,
     /// The encoded key, value and headers.
     payload: &'a [u8],
+    /// The end of the payload: the number of headers, and the headers.
+    headers: &'a [u8],
 }
 
 impl DecompressedBatch {
@@ -345,6 +349,7 @@ fn read<'a>(
         begin,
         end: records.len() - after.len(),
         payload,
+        headers: rest,
     })
 }
 

@@ -4,6 +4,7 @@
 //! crate panic or allocate memory out of proportion to its actual content.
 #![forbid(unsafe_code)]
 
+mod aborted;
 mod batch;
 mod builder;
 mod checksum;
@@ -22,10 +23,12 @@ mod validate;
 mod varint;
 mod walk;
 
+pub use aborted::AbortedBatches;
 pub use batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
 pub use builder::BatchBuilder;
 pub use checksum::crc32c_append;
 pub use codec::Compression;
+pub use compact::select::BorrowedRecord;
 pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use error::{BatchError, RecordFault};

@@ -105,7 +105,8 @@ impl Records {
     }
 }
 
-fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFault> {
+/// Parses a record without its length field.
+pub(crate) fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFault> {
     let mut rest = &bytes[..];
     let _attributes = rest.split_off_first().ok_or(RecordFault::Truncated)?;
     let timestamp = record_timestamp(header, take_varlong(&mut rest)?)?;

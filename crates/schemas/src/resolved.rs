@@ -94,7 +94,7 @@ impl Resolved {
     }
 
     /// Decodes a record. If it needs another schema, returns the request for that.
-    pub(crate) fn texts(&self, record: &Record, parts: &[Part]) -> Result<Texts, Wanted> {
+    pub fn texts(&self, record: &Record, parts: &[Part]) -> Result<Texts, Wanted> {
         if self.covers(record, parts) {
             return Ok([Part::Key, Part::Value]
                 .map(|part| parts.contains(&part).then(|| self.json(record, part))?));

@@ -9,11 +9,13 @@ mod criteria;
 mod document;
 mod key_encoding;
 mod scalar;
+mod scan;
 mod selector;
 mod terms;
 
 pub use criteria::{Criteria, Header, MAX_KEY_BYTES, MAX_KEYS, SelectorError};
 pub use key_encoding::KeyEncoding;
+pub use scan::{BatchFilter, BatchRead, FilterStep, Matches, ReadPart, ScanPlan};
 pub use selector::{Selector, Verdict};
 pub use terms::{Indexer, TERMS_VERSION, Term, TermQuery};
 

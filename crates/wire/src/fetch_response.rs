@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use crate::error::WireError;
 use crate::header::RequestHeader;
+use crate::scan_report::{SCAN_TAG, ScanReport};
 use crate::spliced_frame::{SplicedFrame, Writer};
 
 /// An aborted transaction that overlaps the returned data (F-31).
@@ -81,6 +82,8 @@ pub struct FetchPartitionHead {
     pub segment_start: Option<i64>,
     /// How long ago the first records arrived, for a follower that catches up.
     pub arrival: Option<SegmentArrival>,
+    /// What the broker has scanned. Only sent for a search.
+    pub scan: Option<ScanReport>,
     /// Bytes of records that the caller will put into the gap.
     pub records_bytes: usize,
 }
@@ -218,8 +221,12 @@ fn write_partition_tags(w: &mut Writer, p: &FetchPartitionHead) {
         + u32::from(p.tiered_end.is_some())
         + u32::from(p.removed_end.is_some())
         + u32::from(p.segment_start.is_some())
-        + u32::from(p.arrival.is_some());
+        + u32::from(p.arrival.is_some())
+        + u32::from(p.scan.is_some());
     w.varint(count);
+    if count == 0 {
+        return;
+    }
     if let Some(diverging) = p.diverging_epoch {
         let mut bytes = [0; 13];
         bytes[..4].copy_from_slice(&diverging.epoch.to_be_bytes());
@@ -244,6 +251,9 @@ fn write_partition_tags(w: &mut Writer, p: &FetchPartitionHead) {
     if let Some(arrival) = p.arrival {
         let value = [arrival.end_offset, arrival.age_ms].map(i64::to_be_bytes);
         w.tagged(ARRIVAL_TAG.cast_unsigned(), value.as_flattened());
+    }
+    if let Some(scan) = p.scan {
+        w.tagged(SCAN_TAG.cast_unsigned(), &scan.encode());
     }
 }
 
@@ -298,6 +308,10 @@ mod tests {
             removed_end: None,
             segment_start: None,
             arrival: None,
+            scan: (version >= 12 && i == 2).then_some(ScanReport {
+                scanned_bytes: 7,
+                has_index: true,
+            }),
             records_bytes: records.len(),
         };
         let topic = |name: &str, id: u128, range: std::ops::Range<usize>| FetchTopicHead {
@@ -355,6 +369,8 @@ mod tests {
                         .with_leader_id(l.leader_id.into())
                         .with_leader_epoch(l.leader_epoch);
                 }
+                let scan = p.scan.map(|scan| (SCAN_TAG, scan.encode()));
+                out.unknown_tagged_fields.extend(scan);
                 out
             });
             let mut out =

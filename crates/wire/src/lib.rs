@@ -16,6 +16,7 @@ mod node_check;
 mod old_style_offsets;
 mod response;
 mod response_fields;
+mod scan_report;
 mod share_fetch_response;
 mod spliced_frame;
 
@@ -42,5 +43,6 @@ pub use response::{
     decode_fetch, decode_produce, decode_request, encode_response, encode_response_with_header,
 };
 pub use response_fields::{ResponseErrors, ThrottleTime};
+pub use scan_report::{SCAN_TAG, ScanReport};
 pub use share_fetch_response::encode_share_fetch_response;
 pub use spliced_frame::SplicedFrame;

@@ -23,7 +23,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 38] = [
     ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
     ("schemas", &["types", "env", "records"]),
-    ("search", &["config", "records", "schemas"]),
+    ("search", &["types", "config", "records", "schemas"]),
     ("zones", &["types", "env", "bucket", "telemetry"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),

@@ -189,6 +189,7 @@ fn encode_fetch(api: Api, partitions: i32) -> Outcome<()> {
         removed_end: None,
         segment_start: None,
         arrival: None,
+        scan: None,
         records_bytes: 100_000,
     };
     let response = FetchResponseHead {
