@@ -24,6 +24,7 @@ mod export;
 pub mod health;
 pub mod history;
 mod host;
+pub mod index;
 mod led_partition;
 mod partition;
 mod producer_ids;
