@@ -64,7 +64,7 @@ def assert_same(rows, expected):
 def avro(registry):
     options = {
         "": "io.apicurio.registry.utils.converter.AvroConverter",
-        ".apicurio.registry.url": registry.replace("ccompat/v7", "registry/v3"),
+        ".apicurio.registry.url": registry.replace("ccompat/v7", "registry/v2"),
         ".apicurio.registry.auto-register": "true",
     }
     return {f"{part}.converter{name}": it for part in ("key", "value") for name, it in options.items()}
