@@ -22,7 +22,7 @@ use crate::settings::ServerArgs;
 pub enum Command {
     /// Lists, describes, creates, trims, deletes and uploads topics.
     #[command(visible_alias = "topic")]
-    Topics(TopicsOptions),
+    Topics(Box<TopicsOptions>),
     /// Shows consumer and share groups with their lag, resets or saves their offsets, and deletes them.
     #[command(visible_alias = "group")]
     Groups(GroupsOptions),
@@ -63,7 +63,7 @@ pub enum Command {
     /// Prints the records of topics, or those in a range of times or offsets.
     ///
     /// The records of each partition are in order. Without --group, the command commits no offsets.
-    Consume(ConsumeOptions),
+    Consume(Box<ConsumeOptions>),
     /// Copies topics and group offsets from a live Kafka cluster, and keeps every offset.
     ///
     /// The brokers do the work, and follow the source until you promote the topics. They never write to it.

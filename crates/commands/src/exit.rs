@@ -5,6 +5,8 @@ use std::process::ExitCode;
 
 use strandline_node::text::printable;
 
+use crate::progress::erase_line;
+
 /// Exit code for an invalid setting or argument.
 pub const EXIT_USAGE: u8 = 2;
 /// Exit code for a failure at startup or while running.
@@ -37,6 +39,7 @@ pub fn format_error(error: &dyn std::error::Error) -> String {
 /// Prints a line to standard error, after the program's name.
 pub fn print_error(line: &str) {
     let line = &line[..line.floor_char_boundary(MAX_ERROR_BYTES)];
+    erase_line();
     // If standard error is closed, there is nowhere to report that.
     let _ = writeln!(std::io::stderr(), "strandline: {}", printable::lines(line));
 }

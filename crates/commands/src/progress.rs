@@ -1,7 +1,7 @@
 //! Shows the progress of a long command, and formats sizes and times.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat};
@@ -11,6 +11,9 @@ use strandline_env::Clock;
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between updates of the progress line on a terminal.
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Whether the terminal's cursor is at the end of a progress line.
+static IS_SHOWN: AtomicBool = AtomicBool::new(false);
 
 /// Shows progress on standard error. Updates one line on a terminal, and otherwise prints a new
 /// line every few seconds.
@@ -38,6 +41,7 @@ impl ProgressDisplay {
             let line = line(clock.since(started));
             // A failure to print must not stop the command.
             let _ = if self.is_terminal {
+                IS_SHOWN.store(true, Ordering::Relaxed);
                 write!(io::stderr(), "\r\x1b[K{line}")
             } else {
                 writeln!(io::stderr(), "{line}")
@@ -46,9 +50,14 @@ impl ProgressDisplay {
     }
 
     pub(crate) fn end(&self) {
-        if self.is_terminal {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-        }
+        erase_line();
+    }
+}
+
+/// Makes room on the terminal for other output. The progress line returns at its next update.
+pub(crate) fn erase_line() {
+    if IS_SHOWN.swap(false, Ordering::Relaxed) {
+        let _ = write!(io::stderr(), "\r\x1b[K");
     }
 }
 

@@ -37,7 +37,10 @@ impl KeyEncoding {
     /// Returns the key of each line that is not empty. Refuses a text without keys, which would select every record.
     pub fn decode_lines(self, text: &str) -> Result<Vec<Bytes>, String> {
         let mut keys = std::collections::BTreeSet::new();
-        for (number, line) in (1..).zip(text.lines()).filter(|line| !line.1.is_empty()) {
+        // Spreadsheets on a Mac can end lines with CR alone, and joined files have a byte order mark in later lines.
+        let lines = text.lines().flat_map(|line| line.split('\r'));
+        let lines = lines.map(|line| line.trim_start_matches('\u{feff}'));
+        for (number, line) in (1..).zip(lines).filter(|line| !line.1.is_empty()) {
             let key = self.decode(line.as_bytes());
             keys.insert(key.map_err(|why| format!("line {number} {why}"))?);
             if keys.len() > MAX_KEYS {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use regex::Regex;
 use strandline_config::HostPort;
 
 /// How a command reaches the cluster. The names are those of Kafka's tools.
@@ -158,6 +159,11 @@ pub struct CutOptions {
 pub(super) fn address(text: &str) -> Result<HostPort, &'static str> {
     let address = HostPort::parse(text).filter(|address| !address.host.is_empty());
     address.ok_or("must be HOST:PORT")
+}
+
+/// Parses a regular expression for whole names.
+pub(super) fn topic_pattern(pattern: &str) -> Result<Regex, regex::Error> {
+    Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
 }
 
 fn seconds(text: &str) -> Result<u32, &'static str> {

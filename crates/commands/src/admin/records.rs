@@ -2,13 +2,17 @@
 
 mod accumulator;
 pub(super) mod consume;
-mod decoder;
 pub(super) mod dump;
 mod fetcher;
+mod find;
 mod group;
 mod input;
 mod last;
 mod ledger;
+mod order;
 mod outlet;
 mod printer;
 pub(super) mod produce;
+mod range;
+mod sink;
+mod topic_pattern;

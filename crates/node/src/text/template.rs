@@ -54,6 +54,12 @@ impl Template {
         Self(parts)
     }
 
+    /// Starts each record with its topic and a tab.
+    pub fn with_topic(mut self) -> Self {
+        self.0.splice(..0, [Part::Topic, Part::Byte(b'\t')]);
+        self
+    }
+
     /// Prints a record. For a terminal, it escapes the record's control characters.
     pub fn write(
         &self,

@@ -20,7 +20,7 @@ use strandline_wire::ErrorCode;
 
 use crate::admin::connect::router_to;
 use crate::admin::error::AdminError;
-use crate::admin::options::{ConnectOptions, address};
+use crate::admin::options::{ConnectOptions, address, topic_pattern};
 use crate::admin::session::{output, show};
 use crate::admin::user_text::note;
 use crate::admin::visibility::{Sight, Subject, Visibility};
@@ -40,10 +40,10 @@ pub(super) struct VerifyOptions {
     #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = address)]
     from: Vec<HostPort>,
     /// A regular expression for whole topic names.
-    #[arg(long, value_name = "REGEX", value_parser = whole)]
+    #[arg(long, value_name = "REGEX", value_parser = topic_pattern)]
     topics: Regex,
     /// Leaves out the topics that match.
-    #[arg(long, value_name = "REGEX", value_parser = whole)]
+    #[arg(long, value_name = "REGEX", value_parser = topic_pattern)]
     exclude: Option<Regex>,
     /// Properties file of a client of the source. It stays on this machine.
     #[arg(long, value_name = "FILE")]
@@ -58,10 +58,6 @@ struct Verified {
     found: Differences,
     notes: Vec<String>,
     problems: Vec<String>,
-}
-
-fn whole(pattern: &str) -> Result<Regex, regex::Error> {
-    Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
 }
 
 pub(super) async fn run(

@@ -1,16 +1,15 @@
 //! The `strandline consume` command. Only with `--group` does it join a group and commit offsets.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use futures::{StreamExt, TryStreamExt, stream};
 use strandline_client::groups::{Group, GroupType};
-use strandline_client::partitions::{LATEST, Lookup};
-use strandline_client::{Client, Error, Router};
+use strandline_client::partitions::Lookup;
+use strandline_client::{Client, Error};
 use strandline_env::Clock;
-use strandline_node::cursor::Cursor;
-use strandline_node::skips::SkipQuery;
 use strandline_node::text::position::Position;
 use strandline_node::text::template::Template;
 use strandline_node::text::units::duration_ms;
@@ -18,29 +17,42 @@ use strandline_types::Offset;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
-use crate::admin::offsets::{self, resolve};
+use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
-use crate::admin::records::decoder::Decoder;
-use crate::admin::records::fetcher::{Fetcher, Sink};
+use crate::admin::records::fetcher::{Effort, Fetcher};
+use crate::admin::records::find::filter::Filter;
+use crate::admin::records::find::key_schema::{self, Ranges};
+use crate::admin::records::find::options::SelectorOptions;
+use crate::admin::records::order::{Delivery, OrderOptions};
 use crate::admin::records::printer::Printer;
+use crate::admin::records::range::{self, Bounds, Readable};
+use crate::admin::records::topic_pattern::TopicChoice;
 use crate::admin::records::{group, last};
 use crate::admin::user_text::note;
 use crate::exit::{Output, print_error};
 use crate::progress::{ProgressDisplay, count};
 
+/// How many topics look up their offsets at once.
+const CONCURRENT_TOPICS: usize = 16;
+/// How soon the progress line leaves the screen to the program after a pipe.
+const YIELD_INTERVAL: Duration = Duration::from_millis(20);
+
 /// The arguments of `strandline consume`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   strandline consume orders --from 2026-01-01 --to -1h --json > orders.jsonl
+  strandline consume orders --key customer-471
+  strandline consume --topics 'orders.*' --header trace-id=4bf92f --by-time
+  strandline consume orders --where 'customer.country = DE and total > 100' --from -7d
+  strandline consume orders --from 2026-01-01 --pace 60x
   strandline consume orders --from end --follow
   strandline consume orders --group archive >> orders.txt
   strandline consume orders --partition 2 --from 1500 -n 10
   strandline consume orders refunds --last 5 --format '%t %p %o %v\\n'")]
 #[command(mut_arg("json", |argument| argument.help("Prints each record as a line of JSON, which produce --json reads")))]
 pub struct ConsumeOptions {
-    /// The topics' names.
-    #[arg(required = true, value_delimiter = ',')]
-    topics: Vec<String>,
+    #[command(flatten)]
+    topics: TopicChoice,
     /// The inclusive start: start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument, default_value = "start")]
     from: Position,
@@ -69,7 +81,7 @@ pub struct ConsumeOptions {
     /// Partitions, separated by commas. The default is all.
     #[arg(long, short, value_delimiter = ',')]
     partition: Vec<i32>,
-    /// Starts at the last this many records of each partition, within --from and --to.
+    /// Starts at the last this many selected records of each partition, within --from and --to.
     #[arg(long, alias = "tail", value_name = "NUMBER")]
     last: Option<u32>,
     /// Stops after this many records.
@@ -86,90 +98,120 @@ pub struct ConsumeOptions {
     /// Includes the records of open and aborted transactions.
     #[arg(long)]
     uncommitted: bool,
-    /// Prints Avro, Protobuf and JSON Schema records as JSON. The login is basic.auth.user.info or bearer.auth.token in --command-config.
-    #[arg(long, value_name = "URL")]
-    schema_registry: Option<String>,
+    #[command(flatten)]
+    selectors: SelectorOptions,
+    #[command(flatten)]
+    order: OrderOptions,
     #[command(flatten)]
     connect: ConnectOptions,
 }
 
+/// What the progress line shows.
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    printed: u64,
+    effort: Effort,
+}
+
 pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
-    check_range(options).map_err(|why| AdminError::usage(why.to_owned()))?;
-    let line = (!options.connect.json).then(|| Template::line(options.key_separator.as_deref()));
-    let format = options.format.clone().or(line);
-    let mut printer = Printer::new(format, options.max_records.unwrap_or(u64::MAX));
+    let filter = options.selectors.filter(&options.connect)?;
+    check(options, &filter).map_err(|why| AdminError::usage(why.to_owned()))?;
+    let mut printer = Printer::new(options.template(), options.max_records.unwrap_or(u64::MAX));
     with_change(&options.connect, options.group.is_some(), async |router| {
-        let mut fetcher = Fetcher::new(router, !options.uncommitted);
-        fetcher.decoder = options
-            .schema_registry
-            .as_ref()
-            .map(|url| Decoder::new(url, &options.connect))
-            .transpose()?;
-        let mut omissions = Vec::new();
-        for topic in &options.topics {
-            router.pin_topic(topic).await?;
-            omissions.extend(
-                add_partitions(router, options, topic, options.range().0, &mut fetcher).await?,
-            );
-        }
+        let topics = options.topics.names(router).await?;
+        let mut fetcher = Fetcher::new(router, !options.uncommitted, filter);
+        let pins = stream::iter(&topics).map(Ok);
+        pins.try_for_each_concurrent(CONCURRENT_TOPICS, |topic| router.pin_topic(topic))
+            .await?;
+        let mut omissions =
+            add_partitions(options, &topics, options.bounds(), &mut fetcher).await?;
+        let cursors = fetcher.cursors.iter();
+        let ranges =
+            Ranges::from_iter(cursors.map(|(place, cursor)| (*place, cursor.next..cursor.end)));
         if options.follow {
             omissions
                 .drain(..)
                 .for_each(|omission| print_error(&omission));
+            key_schema::warn(router, &fetcher.filter, &ranges).await;
         }
-        match &options.group {
-            Some(name) => read_in_group(router, options, name, &mut fetcher, &mut printer).await?,
-            None => read_alone(router, options, &mut fetcher, &mut printer).await?,
-        }
-        if printer.wants_more() {
+        let result = match &options.group {
+            Some(name) => {
+                let plan = group::Plan {
+                    group: name,
+                    topics: &topics,
+                    ranges: ranges.clone(),
+                    follows: options.follow,
+                };
+                read_in_group(options, &plan, &mut fetcher, &mut printer).await
+            }
+            None => read_alone(options, &topics, &mut fetcher, &mut printer).await,
+        };
+        let undecodable = fetcher.filter.findings.notice();
+        undecodable.iter().for_each(|notice| note(notice));
+        result?;
+        let mut has_problems =
+            fetcher.has_skipped || printer.undecoded > 0 || undecodable.is_some();
+        if printer.wants_more() && !options.follow {
             omissions.iter().for_each(|omission| print_error(omission));
+            has_problems |= key_schema::warn(router, &fetcher.filter, &ranges).await;
         }
         Ok(Output {
             text: String::new(),
-            has_problems: fetcher.has_skipped
-                || fetcher.decoder.is_some_and(|decoder| decoder.failures > 0),
+            has_problems,
         })
     })
 }
 
 async fn read_alone<'a>(
-    router: &'a Router,
-    options: &'a ConsumeOptions,
+    options: &ConsumeOptions,
+    topics: &'a [String],
     fetcher: &mut Fetcher<'a>,
     printer: &mut Printer,
 ) -> Result<(), Error> {
-    if let Some(count) = options.last {
-        last::seek(router, &mut fetcher.cursors, count, !options.uncommitted).await?;
-    }
+    let clock = fetcher.router.clock();
     let display = ProgressDisplay::new();
-    let progress = Cell::new((0, 0));
+    let progress = Cell::new(Progress {
+        printed: 0,
+        effort: fetcher.effort(),
+    });
     let line = |_| {
-        let (printed, left) = progress.get();
-        format!(
-            "printed {}, {} left to read",
-            count(printed, "record"),
-            count(left, "offset")
-        )
+        let Progress { printed, effort } = progress.get();
+        format!("printed {}, {effort}", count(printed, "record"))
     };
-    let has_progress = !options.follow && !printer.shares_screen();
+    // A search can be silent for long. The printer erases the line, but a program after a pipe cannot.
+    let is_search = fetcher.filter.encoded().is_some();
+    let has_progress = !options.follow && (is_search || !printer.shares_screen());
+    let must_yield = printer.shares_screen() && !printer.is_terminal;
+    let show = async {
+        let first_record = async {
+            while !must_yield || progress.get().printed == 0 {
+                clock.sleep(YIELD_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = first_record => display.end(),
+            () = display.show(line, clock) => {}
+        }
+        std::future::pending().await
+    };
     let result = tokio::select! {
-        result = run(router, options, fetcher, printer, &progress) => result,
-        never = display.show(line, router.clock()), if has_progress => never,
+        result = run(options, topics, fetcher, printer, &progress) => result,
+        never = show, if has_progress => never,
     };
-    if has_progress {
-        display.end();
-    }
+    display.end();
     result
 }
 
-/// The fetcher's cursors say where the partitions without a committed offset start.
+/// The plan's ranges say where the partitions without a committed offset start.
 async fn read_in_group<'a>(
-    router: &Router,
-    options: &'a ConsumeOptions,
-    name: &'a str,
+    options: &ConsumeOptions,
+    plan: &group::Plan<'a>,
     fetcher: &mut Fetcher<'a>,
     printer: &mut Printer,
 ) -> Result<(), Error> {
+    let router = fetcher.router;
+    let name = plan.group;
     let known = Group::read(router, name).await?;
     if known.kind == GroupType::Share {
         return Err(Error::Refused(format!(
@@ -180,26 +222,32 @@ async fn read_in_group<'a>(
         note(&format!("group {name} does not exist, so this creates it"));
     }
     let has_offset = |&(topic, index): &(&str, i32)| known.progress_in(topic, index).is_some();
-    if options.range().0 != Position::Start && fetcher.cursors.keys().any(has_offset) {
+    if options.bounds().from != Position::Start && fetcher.cursors.keys().any(has_offset) {
         note(&format!(
             "group {name} continues at its offsets, and --from applies only where it has none; 'strandline groups reset' moves them"
         ));
     }
-    let cursors = fetcher.cursors.iter();
-    let ranges = cursors.map(|(place, cursor)| (*place, cursor.next..cursor.end));
-    let plan = group::Plan {
-        group: name,
-        topics: &options.topics,
-        ranges: ranges.collect(),
-        follows: options.follow,
-    };
     printer.start_queue();
-    Box::pin(group::run(router, &plan, fetcher, printer)).await
+    Box::pin(group::run(router, plan, fetcher, printer)).await
 }
 
 impl ConsumeOptions {
-    fn range(&self) -> (Position, Position) {
-        self.offset.unwrap_or((self.from, self.to))
+    fn bounds(&self) -> Bounds {
+        let (from, to) = self.offset.unwrap_or((self.from, self.to));
+        Bounds {
+            from,
+            to,
+            max_lateness_ms: self.max_lateness,
+        }
+    }
+
+    /// Returns `None` for JSON lines.
+    fn template(&self) -> Option<Template> {
+        let line = || match Template::line(self.key_separator.as_deref()) {
+            line if self.topics.is_pattern() => line.with_topic(),
+            line => line,
+        };
+        self.format.clone().or((!self.connect.json).then(line))
     }
 }
 
@@ -207,22 +255,17 @@ fn parse_range(text: &str) -> Result<(Position, Position), &'static str> {
     Position::range_at(text, Clock::system().now_ms())
 }
 
-fn check_range(options: &ConsumeOptions) -> Result<(), &'static str> {
-    match options.range() {
-        (Position::Time(from), Position::Time(to))
-        | (Position::Offset(from), Position::Offset(to))
-            if from > to =>
-        {
-            Err("--from is after --to")
-        }
-        (_, to) if options.max_lateness.is_some() && to.time_ms().is_none() => {
-            Err("--max-lateness needs a time in --to")
-        }
-        (_, to) if options.follow && to != Position::End => {
-            Err("--follow needs a range without an end")
-        }
-        (_, to) if options.group.is_some() && to != Position::End => {
-            Err("--group needs a range without an end")
+fn check(options: &ConsumeOptions, filter: &Filter) -> Result<(), &'static str> {
+    options.bounds().check()?;
+    let has_end = options.bounds().to != Position::End;
+    match options.group {
+        _ if options.follow && has_end => Err("--follow needs a range without an end"),
+        Some(_) if has_end => Err("--group needs a range without an end"),
+        Some(_) if filter.encoded().is_some() => Err(
+            "--group cannot be used with --key, --header or --where, because the group would lose the other records",
+        ),
+        Some(_) if options.order.is_by_time() => {
+            Err("--group cannot be used with --by-time or --pace")
         }
         _ => Ok(()),
     }
@@ -231,68 +274,59 @@ fn check_range(options: &ConsumeOptions) -> Result<(), &'static str> {
 /// Gives each selected partition a cursor, unless it has one. Returns a warning for each that
 /// ends early, at an open transaction.
 async fn add_partitions<'a>(
-    router: &Router,
     options: &ConsumeOptions,
-    topic: &'a str,
-    from: Position,
+    topics: &'a [String],
+    bounds: Bounds,
     fetcher: &mut Fetcher<'a>,
 ) -> Result<Vec<String>, Error> {
-    let mut partitions = offsets::partitions(router, topic, &options.partition).await?;
-    partitions.retain(|index| !fetcher.cursors.contains_key(&(topic, *index)));
-    if partitions.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut lookup = Lookup::new(router, topic, &partitions);
-    let to = match (options.range().1, options.max_lateness) {
-        (Position::Time(ms), Some(lateness_ms)) => Position::Time(ms.saturating_add(lateness_ms)),
-        (Position::Time(_), None) => Position::End,
-        (to, _) => to,
+    let lookups = stream::iter(topics).map(|topic| new_partitions(options, topic, bounds, fetcher));
+    let found: Vec<_> = lookups.buffered(CONCURRENT_TOPICS).try_collect().await?;
+    let verb = match options.follow {
+        true => "waits",
+        false => "is incomplete: it stops",
     };
-    let first_ms = options.range().0.time_ms().unwrap_or(i64::MIN);
-    let last_ms = options
-        .range()
-        .1
-        .time_ms()
-        .map_or(i64::MAX, |end_ms| end_ms - 1);
-    // The wanted ends come first, so that only an open transaction can make the visible ones lower.
-    let wanted = resolve(&lookup, to).await?.into_values();
-    lookup.is_committed = !options.uncommitted;
-    let ends = wanted.zip(lookup.list(LATEST).await?.into_values());
     let mut omissions = Vec::new();
-    let mut queries = BTreeMap::new();
-    for ((index, next), (wanted, visible)) in resolve(&lookup, from).await?.into_iter().zip(ends) {
-        if visible < wanted {
-            let verb = if options.follow {
-                "waits"
-            } else {
-                "is incomplete: it stops"
-            };
-            let last = wanted - 1;
-            omissions.push(format!("partition {topic}-{index} {verb} at an open transaction, which hides offsets {visible} to {last}; --uncommitted reads them"));
+    for (topic, readable) in topics.iter().zip(found) {
+        for (index, cursor) in readable.cursors {
+            fetcher.cursors.insert((topic, index), cursor);
         }
-        let query = SkipQuery {
-            offsets: next..wanted.min(visible),
-            times: first_ms..=last_ms,
-        };
-        queries.insert(index, query);
-    }
-    let mut skips = lookup.skips(queries.clone()).await?;
-    for (index, SkipQuery { offsets, times }) in queries {
-        let skips = skips.remove(&index).unwrap_or_default();
-        let cursor = Cursor::within(offsets, times, skips);
-        fetcher.cursors.insert((topic, index), cursor);
+        for (index, hidden) in readable.hidden {
+            let first = hidden.start;
+            let last = hidden.end - 1;
+            omissions.push(format!("partition {topic}-{index} {verb} at an open transaction, which hides offsets {first} to {last}; --uncommitted reads them"));
+        }
     }
     Ok(omissions)
 }
 
-/// Keeps the numbers of printed records and of remaining offsets in `progress`.
+async fn new_partitions<'a>(
+    options: &ConsumeOptions,
+    topic: &'a str,
+    bounds: Bounds,
+    fetcher: &Fetcher<'a>,
+) -> Result<Readable, Error> {
+    let mut partitions = offsets::partitions(fetcher.router, topic, &options.partition).await?;
+    partitions.retain(|index| !fetcher.cursors.contains_key(&(topic, *index)));
+    if partitions.is_empty() {
+        return Ok(Readable::default());
+    }
+    let mut lookup = Lookup::new(fetcher.router, topic, &partitions);
+    let ranges = bounds.offsets(&lookup).await?;
+    lookup.is_committed = !options.uncommitted;
+    range::readable(&lookup, ranges, options.bounds().times()).await
+}
+
 async fn run<'a>(
-    router: &Router,
-    options: &'a ConsumeOptions,
+    options: &ConsumeOptions,
+    topics: &'a [String],
     fetcher: &mut Fetcher<'a>,
     printer: &mut Printer,
-    progress: &Cell<(u64, u64)>,
+    progress: &Cell<Progress>,
 ) -> Result<(), Error> {
+    if let Some(count) = options.last {
+        last::seek(fetcher, count).await?;
+    }
+    let mut delivery = Delivery::new(&options.order, printer);
     loop {
         if options.follow {
             fetcher
@@ -300,27 +334,25 @@ async fn run<'a>(
                 .values_mut()
                 .for_each(|cursor| cursor.end = Offset::MAX);
         }
-        let left = fetcher
-            .cursors
-            .values()
-            .map(Cursor::remaining)
-            .fold(0, u64::saturating_add);
-        progress.set((printer.printed, left));
-        if fetcher.is_done()? {
+        let undecodable = fetcher.filter.findings.undecodable;
+        if !delivery.step(fetcher, printer).await? {
             return Ok(());
         }
-        let step = async || {
-            let result = fetcher.round(&mut Sink::Print(printer)).await;
-            match printer.flush()? {
-                true => result.map(|()| true),
-                false => Ok(false),
+        progress.set(Progress {
+            printed: printer.printed,
+            effort: fetcher.effort(),
+        });
+        if options.follow {
+            // Only a signal may end the command, so the notice cannot wait for the end.
+            let notice = fetcher.filter.findings.notice();
+            if let Some(notice) = notice.filter(|_| undecodable == 0) {
+                note(&notice);
             }
-        };
-        if !router.retry(step).await? {
-            return Ok(());
-        }
-        for topic in options.topics.iter().filter(|_| options.follow) {
-            add_partitions(router, options, topic, Position::Start, fetcher).await?;
+            let whole = Bounds {
+                from: Position::Start,
+                ..options.bounds()
+            };
+            add_partitions(options, topics, whole, fetcher).await?;
         }
     }
 }

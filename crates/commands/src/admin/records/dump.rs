@@ -10,8 +10,9 @@ use strandline_node::text::template::Template;
 use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchHeader, records, take_fetched};
 
 use crate::admin::error::AdminError;
-use crate::admin::records::fetcher::MAX_DECOMPRESSED_BYTES;
+use crate::admin::records::find::filter::MAX_DECOMPRESSED_BYTES;
 use crate::admin::records::printer::Printer;
+use crate::admin::records::sink::Sink;
 use crate::admin::user_text::note;
 use crate::exit::Output;
 
@@ -67,12 +68,8 @@ fn dump(path: &Path, printer: &mut Printer) -> io::Result<()> {
         }
         if !header.attributes.is_control() && header.record_count > 0 {
             for record in records(&batch, MAX_DECOMPRESSED_BYTES).map_err(io::Error::other)? {
-                printer.print(
-                    topic,
-                    index,
-                    record.map_err(io::Error::other)?,
-                    [None, None],
-                );
+                let record = record.map_err(io::Error::other)?;
+                printer.take((topic, index), record, [None, None]);
             }
         }
     }

@@ -2,96 +2,125 @@
 //!
 //! **Consistency**: all records of a pinned topic come from the topic with that id.
 //!
-//! **Retries**: a cursor advances only past records that were printed, so a retry repeats none.
+//! **Retries**: a cursor advances only past records that the sink has taken, so a retry repeats none.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use strandline_client::partitions::{EARLIEST, FetchLimits, Lookup, Wanted, fetch};
+use strandline_client::partitions::{
+    EARLIEST, FetchLimits, Lookup, Scanned, Search, fetch, search,
+};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
 use strandline_client::{Client, Error, Router, To, check, worst};
 use strandline_node::cursor::Cursor;
+use strandline_node::search::{SCAN_TAG, ScanReport};
+use strandline_records::BatchHeader;
 use strandline_types::{Offset, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
-use crate::admin::records::decoder::Decoder;
-use crate::admin::records::printer::Printer;
+use crate::admin::records::find::filter::Filter;
+use crate::admin::records::find::scans::{Scans, index_advice};
+use crate::admin::records::sink::{FetchSizes, PartitionName, Sink};
+use crate::admin::user_text::note;
 use crate::exit::print_error;
+use crate::progress::{count, size};
 
-const PARTITION_BYTES: i32 = 4 << 20;
-const RESPONSE_BYTES: i32 = 16 << 20;
-pub(super) const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
 /// How long a replay accepts only empty responses.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
+/// A search may need several reads from the bucket before it has any result.
+const SEARCH_WAIT_MS: i32 = 1000;
 
-/// A topic's name, and a partition's index.
-pub(super) type PartitionName<'a> = (&'a str, i32);
-
-/// Receives the records.
-pub(super) enum Sink<'s, 'a> {
-    Print(&'s mut Printer),
-    /// Gets only their offsets, so nothing is decoded.
-    Count(&'s mut dyn FnMut(PartitionName<'a>, Offset)),
+pub(super) struct Fetcher<'a> {
+    pub(super) router: &'a Router,
+    is_committed: bool,
+    pub(super) cursors: BTreeMap<PartitionName<'a>, Cursor>,
+    pub(super) filter: Filter,
+    scans: Scans<'a>,
+    started_at: Instant,
+    /// When the first of the last rounds without any progress has ended.
+    stalled_at: Option<Instant>,
+    /// Whether records were deleted before they could be read.
+    pub(super) has_skipped: bool,
+    /// The end of each partition in its leader's last response.
+    visible_ends: BTreeMap<PartitionName<'a>, Offset>,
+    /// How long leaders with unread records may take. It grows while their reads from tiered storage time out.
+    read_wait_ms: i32,
+    /// A lower limit would give a batch only to the first partition of a fetch.
+    largest_batch_bytes: usize,
 }
 
-impl Sink<'_, '_> {
-    fn is_full(&self) -> bool {
-        matches!(self, Self::Print(printer) if printer.is_full())
+/// The work of a fetcher so far, for a progress line.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Effort {
+    left_offsets: u64,
+    scanned_bytes: u64,
+}
+
+impl std::fmt::Display for Effort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.scanned_bytes > 0 {
+            write!(f, "scanned {}, ", size(self.scanned_bytes))?;
+        }
+        write!(f, "{} left to read", count(self.left_offsets, "offset"))
     }
 }
 
-pub(super) struct Fetcher<'a> {
-    router: &'a Router,
-    is_committed: bool,
-    pub(super) cursors: BTreeMap<PartitionName<'a>, Cursor>,
-    /// Whether the last round has moved a cursor.
-    has_advanced: bool,
-    advanced_at: Instant,
-    /// Whether records were deleted before they could be read.
-    pub(super) has_skipped: bool,
-    pub(super) decoder: Option<Decoder>,
-    /// The partitions whose leaders have unread records.
-    backlogs: BTreeSet<PartitionName<'a>>,
-    /// How long those leaders may take. It grows while their reads from tiered storage time out.
-    read_wait_ms: i32,
-}
-
 impl<'a> Fetcher<'a> {
-    pub(super) fn new(router: &'a Router, is_committed: bool) -> Self {
+    pub(super) fn new(router: &'a Router, is_committed: bool, filter: Filter) -> Self {
         Self {
             router,
             is_committed,
             cursors: BTreeMap::new(),
-            has_advanced: true,
-            advanced_at: router.clock().instant(),
+            filter,
+            scans: Scans::default(),
+            started_at: router.clock().instant(),
+            stalled_at: None,
             has_skipped: false,
-            decoder: None,
-            backlogs: BTreeSet::new(),
+            visible_ends: BTreeMap::new(),
             read_wait_ms: FIRST_WAIT_MS,
+            largest_batch_bytes: 1,
         }
     }
 
-    /// Starts over with other partitions.
-    pub(super) fn replace_cursors(&mut self, cursors: BTreeMap<PartitionName<'a>, Cursor>) {
-        self.cursors = cursors;
-        self.backlogs.clear();
-        self.has_advanced = true;
+    /// Starts over with other partitions. Returns the previous ones.
+    pub(super) fn replace_cursors(
+        &mut self,
+        cursors: BTreeMap<PartitionName<'a>, Cursor>,
+    ) -> BTreeMap<PartitionName<'a>, Cursor> {
+        self.visible_ends.clear();
+        self.stalled_at = None;
+        std::mem::replace(&mut self.cursors, cursors)
+    }
+
+    pub(super) fn effort(&self) -> Effort {
+        let left = self.cursors.values().map(Cursor::remaining);
+        Effort {
+            left_offsets: left.fold(0, u64::saturating_add),
+            scanned_bytes: self.scans.bytes,
+        }
+    }
+
+    /// Returns the partitions that may have more records now. One without an end counts until it has caught up.
+    pub(super) fn unread(&self) -> Vec<PartitionName<'a>> {
+        let unread = self.cursors.iter().filter(|(place, cursor)| {
+            let visible = self.visible_ends.get(*place);
+            let has_caught_up = visible.is_some_and(|end| cursor.next >= *end);
+            cursor.remaining() > 0 && !(cursor.end == Offset::MAX && has_caught_up)
+        });
+        unread.map(|(place, _)| *place).collect()
     }
 
     /// Returns whether all cursors have reached their ends. Fails if they have ends, but have stalled.
-    pub(super) fn is_done(&mut self) -> Result<bool, Error> {
-        let clock = self.router.clock();
+    pub(super) fn is_done(&self) -> Result<bool, Error> {
         let Some(((topic, index), cursor)) =
             self.cursors.iter().find(|entry| entry.1.remaining() > 0)
         else {
             return Ok(true);
         };
-        if self.has_advanced || cursor.end == Offset::MAX {
-            self.advanced_at = clock.instant();
-        } else if clock.since(self.advanced_at) > STALL_TIMEOUT {
+        let is_long_ago = |at| self.router.clock().since(at) > STALL_TIMEOUT;
+        if cursor.end != Offset::MAX && self.stalled_at.is_some_and(is_long_ago) {
             return Err(Error::Unavailable(format!(
                 "partition {topic}-{index} returns no records at offset {}; check the bucket",
                 cursor.next
@@ -100,48 +129,42 @@ impl<'a> Fetcher<'a> {
         Ok(false)
     }
 
-    /// Sends one fetch to each leader of an unfinished partition.
-    pub(super) async fn round(&mut self, sink: &mut Sink<'_, 'a>) -> Result<(), Error> {
-        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
-        for (&(topic, index), cursor) in self.cursors.iter().filter(|entry| entry.1.remaining() > 0)
-        {
-            let leader = self
-                .router
-                .leaders(topic)
-                .await?
-                .get(index as usize)
-                .copied()
-                .unwrap_or(-1);
-            by_leader.entry(leader).or_default().push((
-                topic,
-                self.router.pinned_id(topic),
-                index,
-                -1,
-                cursor.next,
-            ));
+    /// Reads all cursors to their ends. The sink must take every record.
+    pub(super) async fn read_all(&mut self, sink: &mut dyn Sink<'a>) -> Result<(), Error> {
+        let router = self.router;
+        while !self.is_done()? {
+            router.retry(async || self.round(sink).await).await?;
         }
-        // An idle leader must not delay a busy one.
-        let idle_ms = if self.has_advanced { 0 } else { FIRST_WAIT_MS };
-        let calls = by_leader.into_iter().map(|(leader, wanted)| {
-            let has_backlog = wanted
-                .iter()
-                .any(|partition| self.backlogs.contains(&(partition.0, partition.2)));
-            let wait_ms = if has_backlog {
-                self.read_wait_ms
-            } else {
-                idle_ms
-            };
-            let limits = FetchLimits {
-                wait_ms,
-                partition_bytes: PARTITION_BYTES,
-                max_bytes: RESPONSE_BYTES,
-            };
-            self.fetch(leader, wanted, limits)
+        Ok(())
+    }
+
+    /// Sends one fetch to each leader of an unfinished partition for which the sink has room.
+    pub(super) async fn round(&mut self, sink: &mut dyn Sink<'a>) -> Result<(), Error> {
+        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+        let mut backlogs = BTreeSet::new();
+        for (&place, cursor) in &self.cursors {
+            if cursor.remaining() == 0 || !sink.has_room(place) {
+                continue;
+            }
+            let (topic, index) = place;
+            let leaders = self.router.leaders(topic).await?;
+            let leader = leaders.get(index as usize).copied().unwrap_or(-1);
+            by_leader.entry(leader).or_default().push(Scanned {
+                wanted: (topic, self.router.pinned_id(topic), index, -1, cursor.next),
+                end: cursor.next_scan().end,
+            });
+            backlogs.extend(self.has_backlog(place, cursor).then_some(place));
+        }
+        let sizes = sink.fetch_sizes();
+        let calls = by_leader.into_iter().map(|(leader, partitions)| {
+            let mut wanted = partitions.iter().map(|scanned| scanned.wanted);
+            let has_backlog =
+                wanted.any(|(topic, _, index, ..)| backlogs.contains(&(topic, index)));
+            self.fetch(leader, partitions, self.limits(sizes, has_backlog))
         });
         let responses = join_all(calls).await;
         let mut results = Vec::new();
-        let waited_for = std::mem::take(&mut self.backlogs);
-        self.has_advanced = false;
+        let mut has_progress = false;
         for response in responses {
             let all = response.unwrap_or_else(|error| {
                 results.push(Err(error));
@@ -149,27 +172,66 @@ impl<'a> Fetcher<'a> {
             });
             let mut slow = all
                 .iter()
-                .filter(|entry| waited_for.contains(&entry.0))
+                .filter(|entry| backlogs.contains(&entry.0))
                 .peekable();
             if slow.peek().is_some() && !slow.any(|entry| has_records(&entry.1)) {
                 self.read_wait_ms = longer_wait(self.read_wait_ms);
             }
             for (place, data) in all {
-                results.push(self.read(place, data, sink).await);
+                self.count_scan(place, &data);
+                let read = self.read(place, data, sink).await;
+                results.push(read.map(|is_useful| has_progress |= is_useful));
             }
         }
+        let now = self.router.clock().instant();
+        self.stalled_at = (!has_progress).then(|| self.stalled_at.unwrap_or(now));
         worst(results)
+    }
+
+    fn has_backlog(&self, place: PartitionName<'a>, cursor: &Cursor) -> bool {
+        match self.visible_ends.get(&place) {
+            Some(end) => cursor.next < *end,
+            None => self.filter.encoded().is_some() && cursor.end != Offset::MAX,
+        }
+    }
+
+    fn limits(&self, sizes: FetchSizes, has_backlog: bool) -> FetchLimits {
+        let wait_ms = match has_backlog {
+            true if self.filter.encoded().is_some() => self.read_wait_ms.max(SEARCH_WAIT_MS),
+            true => self.read_wait_ms,
+            false if self.stalled_at.is_some() => FIRST_WAIT_MS,
+            // An idle leader must not delay a busy one.
+            false => 0,
+        };
+        let batch_bytes = self.largest_batch_bytes.min(sizes.response_bytes as usize);
+        FetchLimits {
+            wait_ms,
+            partition_bytes: sizes.partition_bytes.max(batch_bytes as i32),
+            max_bytes: sizes.response_bytes,
+        }
     }
 
     async fn fetch(
         &self,
         leader: i32,
-        wanted: Vec<Wanted<'a>>,
+        partitions: Vec<Scanned<'a>>,
         limits: FetchLimits,
     ) -> Result<Vec<(PartitionName<'a>, PartitionData)>, Error> {
+        let wanted = Vec::from_iter(partitions.iter().map(|scanned| scanned.wanted));
         let ids = BTreeMap::from_iter(wanted.iter().map(|&(topic, id, ..)| (topic, id)));
         let names = BTreeMap::from_iter(ids.iter().map(|(topic, id)| (*id, *topic)));
-        let response = fetch(self.router, leader, wanted, limits, self.is_committed).await?;
+        let response = match self.filter.encoded() {
+            Some(selector) => {
+                let request = Search {
+                    selector: selector.clone(),
+                    partitions,
+                    limits,
+                    is_committed: self.is_committed,
+                };
+                search(self.router, leader, request).await?
+            }
+            None => fetch(self.router, leader, wanted, limits, self.is_committed).await?,
+        };
         let mut all = Vec::new();
         for fetched in response.responses {
             let id = TopicId(fetched.topic_id);
@@ -190,15 +252,38 @@ impl<'a> Fetcher<'a> {
         Ok(all)
     }
 
+    fn count_scan(&mut self, place: PartitionName<'a>, data: &PartitionData) {
+        let field = data.unknown_tagged_fields.get(&SCAN_TAG);
+        let Some(report) = field.and_then(|field| ScanReport::decode(field)) else {
+            return;
+        };
+        // A search that follows new records takes long without being slow.
+        let elapsed = match self.cursors.get(&place) {
+            Some(cursor) if cursor.end != Offset::MAX => self.router.clock().since(self.started_at),
+            _ => Duration::ZERO,
+        };
+        let (topic, _) = place;
+        if self.scans.add(topic, report, elapsed)
+            && let Some(advice) = index_advice(topic, self.filter.selector())
+        {
+            note(&advice);
+        }
+    }
+
+    /// Returns whether the response has moved the cursor, or has had a record for the sink.
     async fn read(
         &mut self,
         place: PartitionName<'a>,
         data: PartitionData,
-        sink: &mut Sink<'_, 'a>,
-    ) -> Result<(), Error> {
+        sink: &mut dyn Sink<'a>,
+    ) -> Result<bool, Error> {
         let (topic, index) = place;
-        let Some(cursor) = self.cursors.get_mut(&place).filter(|_| !sink.is_full()) else {
-            return Ok(());
+        let Some(cursor) = self
+            .cursors
+            .get_mut(&place)
+            .filter(|_| sink.has_room(place))
+        else {
+            return Ok(false);
         };
         let title = format!("partition {topic}-{index}");
         let before = cursor.next;
@@ -223,37 +308,14 @@ impl<'a> Fetcher<'a> {
             ));
             self.has_skipped = true;
             cursor.seek(cursor.next);
-        } else {
-            check(&title, data.error_code, None)?;
-            let read = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
-                match (&mut *sink, &mut self.decoder) {
-                    (Sink::Count(count), _) => count(place, record.offset),
-                    (Sink::Print(_), Some(decoder)) => return decoder.enqueue(record),
-                    (Sink::Print(printer), None) => {
-                        printer.print(topic, index, record, [None, None])
-                    }
-                }
-                match sink.is_full() {
-                    true => ControlFlow::Break(()),
-                    false => ControlFlow::Continue(()),
-                }
-            });
-            if let Sink::Print(printer) = sink
-                && let Some(decoder) = &mut self.decoder
-            {
-                decoder.print(topic, index, cursor, printer).await?;
-            }
-            read.map_err(|error| {
-                Error::Refused(format!(
-                    "{title}: cannot read the batch at offset {}: {error}",
-                    cursor.next
-                ))
-            })?;
+            return Ok(true);
         }
-        self.has_advanced |= cursor.next > before;
-        if cursor.next < visible {
-            self.backlogs.insert(place);
+        check(&title, data.error_code, None)?;
+        self.visible_ends.insert(place, visible);
+        if let Ok(first) = BatchHeader::parse(data.records.as_deref().unwrap_or_default()) {
+            self.largest_batch_bytes = self.largest_batch_bytes.max(first.size_in_bytes());
         }
-        Ok(())
+        let is_refused = self.filter.read(place, data, cursor, sink).await?;
+        Ok(is_refused || cursor.next > before)
     }
 }

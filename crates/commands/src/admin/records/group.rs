@@ -19,10 +19,11 @@ use strandline_node::stop_signal;
 use strandline_types::Offset;
 use strandline_wire::messages::OffsetFetchRequest;
 
-use crate::admin::records::fetcher::{Fetcher, PartitionName, Sink};
+use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::ledger::Ledger;
 use crate::admin::records::outlet::Outlet;
 use crate::admin::records::printer::Printer;
+use crate::admin::records::sink::PartitionName;
 use crate::admin::user_text::note;
 use crate::progress::count;
 
@@ -183,7 +184,7 @@ impl<'a> Consumer<'_, 'a> {
                 break;
             }
             let step = async || {
-                let result = fetcher.round(&mut Sink::Print(printer)).await;
+                let result = fetcher.round(printer).await;
                 let is_open = self.write(printer).await;
                 match printer.flush()? && is_open {
                     true => result.map(|()| true),

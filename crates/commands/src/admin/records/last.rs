@@ -5,20 +5,21 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use strandline_client::{Result, Router};
+use strandline_client::Result;
 use strandline_node::cursor::Cursor;
+use strandline_records::Record;
 
-use crate::admin::records::fetcher::{Fetcher, PartitionName, Sink};
+use crate::admin::records::fetcher::Fetcher;
+use crate::admin::records::sink::{PartitionName, Visitor};
 
 const WINDOW_GROWTH: i64 = 4;
+/// Matches are usually rare, and the brokers skip the other records quickly.
+const FIRST_SEARCH_WINDOW: i64 = 4096;
 
-/// Advances each cursor until at most `count` records remain.
-pub(super) async fn seek<'a>(
-    router: &'a Router,
-    cursors: &mut BTreeMap<PartitionName<'a>, Cursor>,
-    count: u32,
-    is_committed: bool,
-) -> Result<()> {
+/// Advances each cursor until at most `count` selected records remain.
+pub(super) async fn seek<'a>(fetcher: &mut Fetcher<'a>, count: u32) -> Result<()> {
+    let mut cursors = fetcher.replace_cursors(BTreeMap::new());
+    let mut first_matches = BTreeMap::new();
     // The end of each partition's next window, and the number of records that are still missing.
     let mut open = BTreeMap::from_iter(
         cursors
@@ -26,8 +27,11 @@ pub(super) async fn seek<'a>(
             .map(|(place, cursor)| (*place, (cursor.skips.end_below(cursor.end), count as usize))),
     );
     let mut width = i64::from(count);
+    if fetcher.filter.encoded().is_some() {
+        width = width.max(FIRST_SEARCH_WINDOW);
+    }
     while !open.is_empty() {
-        let mut fetcher = Fetcher::new(router, is_committed);
+        fetcher.replace_cursors(BTreeMap::new());
         let mut seen = BTreeMap::<_, VecDeque<_>>::new();
         for (place, &(end, _)) in &open {
             let whole = cursors[place].clone();
@@ -35,29 +39,31 @@ pub(super) async fn seek<'a>(
             let cursor = Cursor::within(window, whole.times, whole.skips);
             fetcher.cursors.insert(*place, cursor);
         }
-        let mut keep = |place, offset| {
+        let keep = |place: PartitionName<'a>, record: Record| {
             let newest = seen.entry(place).or_default();
-            newest.push_front(offset);
+            newest.push_front(record.offset);
             newest.truncate(open[&place].1);
         };
-        while !fetcher.is_done()? {
-            router
-                .retry(async || fetcher.round(&mut Sink::Count(&mut keep)).await)
-                .await?;
-        }
-        for (place, cursor) in cursors.iter_mut() {
+        fetcher.read_all(&mut Visitor(keep)).await?;
+        for (place, cursor) in &mut cursors {
             let Some((end, missing)) = open.remove(place) else {
                 continue;
             };
             let newest = seen.remove(place).unwrap_or_default();
+            first_matches.extend(newest.back().map(|offset| (*place, *offset)));
             let end = cursor.skips.end_below(end.saturating_sub(width));
-            if newest.len() == missing {
-                cursor.seek(newest.back().copied().unwrap_or(end));
-            } else if end > cursor.next {
+            let is_complete = newest.len() == missing;
+            if !is_complete && end > cursor.next {
                 open.insert(*place, (end, missing - newest.len()));
+            } else if is_complete || fetcher.filter.findings.undecodable == 0 {
+                // The next pass repeats the rest only if it must count undecodable records there.
+                let first = first_matches.get(place).copied();
+                cursor.seek(first.unwrap_or(cursor.end).max(cursor.next));
             }
         }
         width = width.saturating_mul(WINDOW_GROWTH);
     }
+    fetcher.filter.findings.undecodable = 0;
+    fetcher.replace_cursors(cursors);
     Ok(())
 }

@@ -10,7 +10,13 @@ use strandline_records::Record;
 use strandline_schemas::{Part, Texts};
 
 use crate::admin::records::ledger::{Piece, Queue};
+use crate::admin::records::order::Destination;
 use crate::admin::records::outlet::is_closed;
+use crate::admin::records::sink::{PartitionName, Sink};
+use crate::admin::user_text::note;
+use crate::progress::erase_line;
+
+const MAX_REPORTS: u64 = 10;
 
 pub(super) struct Printer {
     out: BufWriter<Stdout>,
@@ -18,7 +24,10 @@ pub(super) struct Printer {
     queue: Option<Queue>,
     /// `None` for JSON lines.
     format: Option<Template>,
-    is_terminal: bool,
+    shown_parts: Vec<Part>,
+    pub(super) is_terminal: bool,
+    /// The shown keys and values that name a schema, but cannot be decoded.
+    pub(super) undecoded: u64,
     pub(super) printed: u64,
     max_records: u64,
     failure: Option<io::Error>,
@@ -26,7 +35,13 @@ pub(super) struct Printer {
 
 impl Printer {
     pub(super) fn new(format: Option<Template>, max_records: u64) -> Self {
+        let shows = format.as_ref().map_or([true; 2], Template::shows);
+        let parts = [Part::Key, Part::Value].into_iter().zip(shows);
         Self {
+            shown_parts: parts
+                .filter_map(|(part, is_shown)| is_shown.then_some(part))
+                .collect(),
+            undecoded: 0,
             out: BufWriter::with_capacity(64 << 10, io::stdout()),
             queue: None,
             format,
@@ -51,34 +66,15 @@ impl Printer {
         self.printed -= self.queue.as_mut().map_or(0, Queue::clear);
     }
 
-    /// Returns `true` if further records should wait for the next round.
-    pub(super) fn is_full(&self) -> bool {
-        self.queue.as_ref().is_some_and(Queue::is_full)
-    }
-
-    pub(super) fn shown_parts(&self) -> Vec<Part> {
-        let shown = self.format.as_ref().map_or([true; 2], Template::shows);
-        [Part::Key, Part::Value]
-            .into_iter()
-            .zip(shown)
-            .filter_map(|entry| entry.1.then_some(entry.0))
-            .collect()
-    }
-
     pub(super) fn wants_more(&self) -> bool {
         self.failure.is_none() && self.printed < self.max_records
     }
 
-    /// Prints a record if more are wanted. [`Self::flush`] reports a failure.
-    pub(super) fn print(&mut self, topic: &str, partition: i32, record: Record, texts: Texts) {
-        if self.wants_more() {
-            self.failure = self.write(topic, partition, record, texts).err();
-            self.printed += 1;
-        }
-    }
-
     /// Returns whether more records are wanted. A closed pipe is a normal end.
     pub(super) fn flush(&mut self) -> Result<bool, Error> {
+        if self.is_terminal && !self.out.buffer().is_empty() {
+            erase_line();
+        }
         match self.failure.take().map_or_else(|| self.out.flush(), Err) {
             Ok(()) => Ok(self.printed < self.max_records && !is_closed(self.out.get_ref())),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
@@ -92,6 +88,30 @@ impl Printer {
     pub(super) fn shares_screen(&self) -> bool {
         let kind = fstat(self.out.get_ref()).map(|status| FileType::from_raw_mode(status.st_mode));
         io::stderr().is_terminal() && (self.is_terminal || kind == Ok(FileType::Fifo))
+    }
+
+    fn report_undecoded(
+        &mut self,
+        (topic, index): PartitionName<'_>,
+        record: &Record,
+        texts: &Texts,
+    ) {
+        for ((part, name), text) in [(Part::Key, "key"), (Part::Value, "value")]
+            .iter()
+            .zip(texts)
+        {
+            if let Some(Err(why)) = text
+                && self.shown_parts.contains(part)
+            {
+                self.undecoded += 1;
+                if self.undecoded <= MAX_REPORTS {
+                    let offset = record.offset;
+                    note(&format!(
+                        "partition {topic}-{index}, {name} at offset {offset}: {why}"
+                    ));
+                }
+            }
+        }
     }
 
     fn write(
@@ -123,5 +143,36 @@ impl Printer {
             queue.push(topic, partition, offset, &text);
         }
         Ok(())
+    }
+}
+
+impl<'a> Sink<'a> for Printer {
+    /// [`Printer::flush`] reports a failure.
+    fn take(&mut self, place: PartitionName<'a>, record: Record, texts: Texts) -> bool {
+        if !self.has_room(place) {
+            return false;
+        }
+        if self.is_terminal {
+            erase_line();
+        }
+        self.report_undecoded(place, &record, &texts);
+        let (topic, index) = place;
+        self.failure = self.write(topic, index, record, texts).err();
+        self.printed += 1;
+        true
+    }
+
+    fn has_room(&self, _: PartitionName<'a>) -> bool {
+        self.wants_more() && !self.queue.as_ref().is_some_and(Queue::is_full)
+    }
+
+    fn shown_parts(&self) -> &[Part] {
+        &self.shown_parts
+    }
+}
+
+impl Destination<'_> for Printer {
+    async fn flush(&mut self) -> Result<bool, Error> {
+        Printer::flush(self)
     }
 }
