@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of what users write: the files and arguments of commands, and the console's conditions.
+//! Fuzzes the parsers of what users write: the files and arguments of commands, and the conditions of searches.
 //!
 //! No input may cause a panic, and printable text must have no control character.
 #![no_main]
@@ -8,6 +8,8 @@ use strandline_config::{ClientConfig, ClientFile, Sources};
 use strandline_node::text::position::Position;
 use strandline_node::text::template::Template;
 use strandline_node::text::{json_line, printable, setting, units};
+use strandline_records::Record;
+use strandline_search::{Criteria, Selector};
 use strandline_security::{Credential, JavaKeyStore};
 
 const NOW_MS: i64 = 1_800_000_000_000;
@@ -23,7 +25,7 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     strandline_commands::testing::parse_files(&text);
-    strandline_console::testing::test_conditions(&text);
+    test_conditions(&text);
     let _ = ClientFile::parse(&text).map(|file| file.servers());
     let sources = Sources {
         file: Some(("client".to_owned(), text.clone())),
@@ -45,3 +47,20 @@ fuzz_target!(|data: &[u8]| {
         units::rate_bytes(&text),
     );
 });
+
+/// Parses the first line as conditions, and tests the rest of the text with them.
+fn test_conditions(text: &str) {
+    let (line, document) = text.split_once('\n').unwrap_or((text, ""));
+    let record = Record {
+        offset: 0,
+        timestamp: 0,
+        key: Some(document.to_owned().into()),
+        value: Some(document.to_owned().into()),
+        headers: Vec::new(),
+    };
+    let criteria = Criteria {
+        conditions: vec![line.to_owned()],
+        ..Criteria::default()
+    };
+    let _ = Selector::new(criteria).map(|selector| selector.test(&record, &Default::default()));
+}

@@ -17,7 +17,7 @@ def basic(user: str, password: str) -> dict[str, str]:
 
 
 class Api:
-    """A `route` is a path below /api/v1, with the method before it unless that is GET."""
+    """A `route` is a path below /api/v1, with the method before it unless that is GET. A body of bytes is a file."""
 
     def __init__(self, address: str, headers: Mapping[str, str] | None = None, tls: ssl.SSLContext | None = None) -> None:
         self.address, self.headers, self.tls = address, dict(headers or {}), tls
@@ -30,9 +30,10 @@ class Api:
         if self.tls:
             connection = http.client.HTTPSConnection(self.address, timeout=60, context=self.tls)
         with contextlib.closing(connection):
-            headers = {"Content-Type": "application/json", **self.headers}
-            text = None if body is None else json.dumps(body).encode()
-            connection.request(method or "GET", f"/api/v1/{path}?{urllib.parse.urlencode(pairs)}", text, headers)
+            kind = "application/octet-stream" if isinstance(body, bytes) else "application/json"
+            text = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+            target = f"/api/v1/{path}?{urllib.parse.urlencode(pairs, doseq=True)}"
+            connection.request(method or "GET", target, text, {"Content-Type": kind, **self.headers})
             with connection.getresponse() as response:
                 yield response
 

@@ -210,23 +210,79 @@ def test_a_start_date_shows_the_oldest_records_of_all_partitions_first(tab):
     expect(tab.button("Newest first")).to_have_attribute("aria-pressed", "true")
 
 
-def test_a_search_reads_only_the_keys_partition_on_request(tab, data):
-    data.run("topics create accounts --partitions 7")
-    # Java's partitioner gives this key partition 0.
-    data.write("accounts", [{"key": "foobar", "value": "home"}, {"key": "foobar", "value": "stray", "partition": 6}])
-    tab.go("topics/accounts")
-    option = tab.field("Only the key's partition")
-    search(tab, Filter="foobar")
-    expect(option).not_to_be_checked()
-    expect(tab.rows("Messages")).to_have_count(2)
-    option.check()
-    search(tab)
-    expect(tab.column("Messages", VALUE)).to_have_text(["home"])
-    tab.shows("Only partition 0 is read, which Java's partitioner gives this key among 7 partitions")
-    tab.audit("key-partition")
-    search(tab, Partitions="6")
-    expect(option).not_to_be_checked()
-    expect(tab.column("Messages", VALUE)).to_have_text(["stray"])
+def exported(tab, button="Export"):
+    with tab.page.expect_download() as download:
+        tab.button(button).click()
+    lines = download.value.path().read_text().splitlines()
+    return download.value.suggested_filename, sorted(json.loads(line)["key"] for line in lines)
+
+
+def test_keys_and_headers_are_exact_and_an_export_uses_what_the_form_shows(tab, data):
+    data.run("topics create accounts --partitions 3 --set retention.ms=-1 --set strandline.index=key")
+    names = ["471", "8471", "471", "9"]
+    traced = [{"key": "trace-id", "value": "t1"}]
+    records = [
+        {"key": key, "value": f'{{"n":{n}}}', "partition": n % 3, "timestamp": order_ms(0) + n} for n, key in enumerate(names)
+    ]
+    data.write("accounts", [*records[:2], {**records[2], "headers": traced}, {**records[3], "value": "plain"}])
+    found = tab.column("Messages", KEY)
+    tab.go("topics/accounts?filter=471&field=key&key_partition=true")
+    expect(tab.field("Exact key")).to_have_value("471")
+    expect(found).to_have_text(["471", "471"])
+    tab.field("Exact header").fill("trace-id=t1")
+    tab.field("Exact header").press("Enter")
+    expect(tab.column("Messages", VALUE)).to_have_text(['{"n":2}'])
+    tab.audit("exact-key")
+
+    tab.field("Exact header").fill("")
+    tab.field("Keys are").select_option("Hex")
+    tab.field("Exact key").fill("39\n38 34 37 31")
+    assert exported(tab) == ("accounts.jsonl", ["8471", "9"])
+    expect(found).to_have_text(["9", "8471"])
+
+    tab.field("Keys are").select_option("Text")
+    with tab.page.expect_file_chooser() as chooser:
+        tab.button("Keys from a file").click()
+    chooser.value.set_files({"name": "keys.txt", "mimeType": "text/plain", "buffer": "471\r\n9".encode("utf-16")})
+    expect(tab.button("Keys from keys.txt")).to_be_visible()
+    search(tab, **{"Exact key": ""})
+    expect(found).to_have_text(["9", "471", "471"])
+    assert exported(tab) == ("accounts.jsonl", ["471", "471", "9"])
+
+    search(tab, **{"JSON field": "n > 0"})
+    expect(found).to_have_text(["471"])
+    tab.shows("This search is incomplete: 1 record could not be decoded.")
+    tab.audit("undecodable")
+    tab.button("Export").click()
+    expect(tab.dialog).to_contain_text(re.compile("is not JSON.*1 record could not be decoded"))
+    assert exported(tab, "Export anyway") == ("accounts.incomplete.jsonl", ["471"])
+
+
+def test_a_long_result_keeps_its_start_and_a_date_includes_its_day(tab, data):
+    data.run("topics create days --partitions 1 --set retention.ms=-1")
+    february_ms = 1_706_745_600_000
+    data.write("days", [{"value": f"{n}", "timestamp": february_ms + n - 520} for n in range(530)])
+    tab.go("topics/days?order=oldest")
+    count = tab.page.locator(".messages header strong")
+    search(tab, To="2024-01-31")
+    tab.shows("To includes that whole day")
+    for found in range(50, 520, 50):
+        expect(count).to_have_text(f"{found} messages so far")
+        tab.button("Load more").click()
+    expect(count).to_have_text("520 messages")
+    expect(tab.column("Messages", VALUE).last).to_have_text("519")
+    tab.button("Previous").click()
+    expect(tab.column("Messages", VALUE).first).to_have_text("0")
+
+    tab.page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    tab.button("Open offset 7 of partition 0").click()
+    tab.button("Copy link").click()
+    expect(tab.button("Copied")).to_be_visible()
+    link = tab.page.evaluate("navigator.clipboard.readText()")
+    assert link == f"{tab.origin}#/topics/days/messages?message=0-7"
+    tab.go("topics")
+    tab.page.goto(link)
+    expect(tab.card("Value").locator("pre")).to_have_text("7")
 
 
 def test_traffic_is_shown_for_the_cluster_a_broker_and_a_topic(tab, data, shared):
@@ -289,7 +345,13 @@ def test_a_new_topic_is_tailed_and_grows(tab, data):
         expect(tab.column("Messages", VALUE).first).to_have_text(f"click {start + 39}")
     expect(tab.rows("Messages")).to_have_count(200)
     with tab.page.expect_event("requestfailed", lambda request: "/tail" in request.url):
-        tab.button("Stop").click()
+        tab.button("Pause").click()
+    data.write("clicks", [{"value": "in the pause"}])
+    tab.button("Resume").click()
+    expect(tab.rows("Messages").first).to_contain_text("in the pause")
+    expect(tab.rows("Messages").nth(1)).to_contain_text("click 239")
+    tab.shows("241 messages")
+    tab.button("Pause").click()
     tab.button("Start again").click()
     tab.shows("Waiting for new messages")
     tab.audit("tail")
@@ -304,7 +366,7 @@ def test_a_new_topic_is_tailed_and_grows(tab, data):
     tab.button("Add partitions").click()
     tab.audit("add-partitions")
     tab.button("Add").click()
-    expect(tab.column("Partitions", 7)).to_have_text(["240", "0"])
+    expect(tab.column("Partitions", 7)).to_have_text(["241", "0"])
 
 
 def test_a_lower_retention_and_a_deletion_are_previewed_and_undone(tab, data):

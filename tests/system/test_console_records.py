@@ -53,7 +53,7 @@ def test_a_record_keeps_its_bytes_and_gets_the_partition_of_its_key(node, api):
     assert second.items() >= record.items()
 
 
-def test_a_read_of_a_keys_partition_says_what_it_can_miss(node, api):
+def test_key_partition_finds_the_exact_key_in_every_partition(node, api):
     api("POST topics", {"name": "keyed", "partitions": 7})
     # Unlike its default, this partitioner of librdkafka is Java's.
     producer = Producer({"bootstrap.servers": node.bootstrap, "partitioner": "murmur2_random"})
@@ -67,19 +67,13 @@ def test_a_read_of_a_keys_partition_says_what_it_can_miss(node, api):
     assert len(api.messages("keyed", **by_key)) == 3
     assert export(api, "keyed", **by_key) == (3, "")
 
+    api("POST topics/keyed/messages", {"key": "köln", "value": "other", "partition": home})
     by_key["key_partition"] = True
-    said = f"only partition {home} is read"
-    assert [each["value"]["text"] for each in api.messages("keyed", **by_key, limit=1)] == ["first", "second"]
-    lines = api("topics/keyed/messages", **by_key)
-    assert [said in each["notice"] for each in lines if "notice" in each] == [True]
-    assert lines[-2]["progress"]["total_offsets"] == 2
-    count, why = export(api, "keyed", **by_key)
-    assert (count, said in why) == (2, True)
+    assert export(api, "keyed", **by_key) == (3, "")
     with api.open("topics/keyed/tail", **by_key) as tail:
-        assert said in next(events(tail, "notice"))
+        api("POST topics/keyed/messages", {"key": "köln", "value": "other", "partition": stray["partition"]})
         api("POST topics/keyed/messages", stray)
-        api("POST topics/keyed/messages", {"key": "kö", "value": "live"})
-        assert next(events(tail, "message"))["value"]["text"] == "live"
+        assert next(events(tail, "message"))["value"]["text"] == "stray"
     assert "needs the whole key" in api.refusal("topics/keyed/messages", key_partition=True)
 
 
@@ -135,8 +129,9 @@ def test_a_json_condition_applies_to_searches_tails_and_exports(api):
         for value in ('{"id": 7}', "to.id = 7", None, '{"to": {"id": 7}}', '{"to": {"id": 77}}'):
             api("POST topics/json/messages", {"key": '{"n": 1}', "value": value})
         assert next(events(tail, "message"))["offset"] == 3
+    assert "offset 1 of partition 0 is not JSON" in api("topics/json/messages", where="to")[-1]["end"]["detail"]
     assert [it["offset"] for it in api.messages("json", where="to.id > 1", filter="77")] == [4]
-    assert (export(api, "json", where="to"), export(api, "json", where="n=1", field="key")) == ((2, ""), (5, ""))
+    assert (export(api, "json", where="to", from_=2), export(api, "json", where="n=1", field="key")) == ((2, ""), (5, ""))
     assert "needs a value" in api.refusal("topics/json/messages", where="id =")
 
 

@@ -18,13 +18,13 @@ SETTINGS = {**access.authorizer("ANONYMOUS"), "strandline.console.enable": "true
 # Real names let the requests succeed. A tail would never end, so it only gets as far as its topic.
 CONFIG = """
 [[operations]]
-include-path-regex = "/(messages|export|settings|timeline|traffic)"
+include-path-regex = "/(messages|search|export|settings|timeline|traffic)"
 parameters = { "path.topic" = "orders", "path.partition" = 0, "path.offset" = 0 }
 [[operations]]
 include-operation-id = "get_topic"
 parameters = { "path.topic" = "orders" }
 [[operations]]
-include-operation-id = ["tail_messages", "delete_topic", "add_partitions"]
+include-operation-id = ["tail_messages", "tail_keys", "delete_topic", "add_partitions"]
 parameters = { "path.topic" = "absent" }
 [[operations]]
 include-operation-id = ["get_group", "preview_replay"]

@@ -9,6 +9,7 @@ mod messages;
 mod named_topics;
 mod offsets;
 mod paging;
+mod scan_request;
 mod security;
 mod sending;
 pub(crate) mod session;
@@ -40,6 +41,8 @@ pub(crate) enum Access {
     /// Needs no login.
     Open,
     Read,
+    /// A read whose body is a file of keys. It may be larger than other bodies.
+    ReadByKeys,
     /// Is refused in read-only mode, and completes even if the client disconnects.
     Change,
     /// A change of users, ACLs or quotas. It also needs a login if the cluster has logins.
@@ -86,6 +89,9 @@ routes! {
     GET "/topics/{topic}/messages" Read messages::search_messages;
     GET "/topics/{topic}/tail" Read messages::tail_messages;
     GET "/topics/{topic}/export" Read messages::export_messages;
+    POST "/topics/{topic}/search" ReadByKeys messages::search_keys;
+    POST "/topics/{topic}/tail" ReadByKeys messages::tail_keys;
+    POST "/topics/{topic}/export" ReadByKeys messages::export_keys;
     GET "/topics/{topic}/partitions/{partition}/messages/{offset}" Read messages::get_message;
     POST "/topics/{topic}/messages" Change sending::send_message;
     GET "/topics/{topic}/partitions/{partition}/messages/{offset}/resend" Read sending::preview_resend;

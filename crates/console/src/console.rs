@@ -23,6 +23,8 @@ use crate::reports::reporter::Reporter;
 use crate::slots::Slots;
 
 pub(crate) const MAX_REQUESTS: usize = 64;
+/// The requests that may hold a large file of keys at a time.
+pub(crate) const MAX_LARGE_BODIES: usize = 4;
 const MEMORY_PER_SCAN: u64 = 256 << 20;
 /// The threads that decompress and filter records, for all scans together.
 const DECODERS: usize = 2;
@@ -34,6 +36,7 @@ pub struct Console {
     pub(crate) reporter: Arc<Reporter>,
     pub(crate) overview: Overview,
     pub(crate) requests: Arc<Semaphore>,
+    pub(crate) large_bodies: Arc<Semaphore>,
     pub(crate) scans: Arc<Slots>,
     pub(crate) decoders: Arc<Semaphore>,
     pub(crate) registry: Option<Arc<Registry>>,
@@ -61,6 +64,7 @@ impl Console {
         let console = Arc::new(Self {
             overview: Overview::new(&reporter),
             requests: Arc::new(Semaphore::new(MAX_REQUESTS)),
+            large_bodies: Arc::new(Semaphore::new(MAX_LARGE_BODIES)),
             scans: Slots::new(max_scans),
             decoders: Arc::new(Semaphore::new(DECODERS)),
             registry: strandline_node::schema_registry(&config, &node.host.clock),

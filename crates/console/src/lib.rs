@@ -20,8 +20,6 @@ mod reports;
 mod scan;
 mod server;
 mod slots;
-#[cfg(feature = "testing")]
-pub mod testing;
 
 pub use backend::{Backend, Caller, GroupLag, Node, Recovery, TopicCounters, TopicLag};
 pub use console::Console;

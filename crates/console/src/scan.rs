@@ -2,16 +2,17 @@
 //!
 //! **Cancellation**: a scan ends when its client disconnects. It changes nothing.
 
-pub(crate) mod condition;
-mod decoding;
 pub(crate) mod export;
 pub(crate) mod filter;
-mod key_partition;
-pub(crate) mod merge;
+mod matches;
+mod merge;
 pub(crate) mod output;
 pub(crate) mod preview;
 pub(crate) mod range;
 pub(crate) mod reader;
+mod schema_keys;
 pub(crate) mod search;
 pub(crate) mod single;
 pub(crate) mod tail;
+mod turn;
+mod walk;

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::{ConnectInfo, FromRequestParts, RawPathParams, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -16,8 +16,10 @@ use axum::routing::{any, get, on};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde_json::json;
+use strandline_search::MAX_KEY_BYTES;
 use strandline_security::AuditEvent;
 use strandline_types::Principal;
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::access::logins::credentials_of;
 use crate::access::origin::{check_host, check_origin, text};
@@ -25,7 +27,7 @@ use crate::access::policy::Policy;
 use crate::api::call::Call;
 use crate::api::{Access, ROUTES, Route, session};
 use crate::backend::Caller;
-use crate::console::{Console, MAX_REQUESTS, Proof};
+use crate::console::{Console, MAX_LARGE_BODIES, MAX_REQUESTS, Proof};
 use crate::error::{ApiError, ErrorKind, Result, throttled, unavailable};
 use crate::kafka::client::{Client, MAX_PAUSE};
 use crate::server::assets::{ASSETS, Asset};
@@ -193,16 +195,13 @@ async fn admit(
     if is_signed_in && policy.sasl_listener.is_none() {
         node.backend.note_open_request(&caller);
     }
-    let body = read(
-        console,
-        body,
-        if is_signed_in {
-            MAX_BODY_BYTES
-        } else {
-            MAX_OPEN_BODY_BYTES
-        },
-    )
-    .await?;
+    let max_bytes = match route.access {
+        _ if !is_signed_in => MAX_OPEN_BODY_BYTES,
+        Access::ReadByKeys => MAX_KEY_BYTES,
+        _ => MAX_BODY_BYTES,
+    };
+    let body_permit = permit_large(console, &body, max_bytes)?;
+    let body = read(console, body, max_bytes).await?;
     let path = RawPathParams::from_request_parts(&mut head, &())
         .await
         .map_err(|rejection| ErrorKind::Invalid.with(rejection.body_text()))?;
@@ -222,6 +221,7 @@ async fn admit(
         is_signed_in,
         head,
         body,
+        _body_permit: body_permit,
     };
     if let Some((result, error)) = refusal(route.access, &call.policy) {
         let head = &call.head;
@@ -284,6 +284,24 @@ async fn proof(
         ))),
         (cookie, _) => Ok(cookie.unwrap_or(Proof::Missing)),
     }
+}
+
+/// Limits the memory of the bodies that may exceed the usual size.
+fn permit_large(
+    console: &Console,
+    body: &Body,
+    max_bytes: usize,
+) -> Result<Option<OwnedSemaphorePermit>> {
+    let announced_bytes = body.size_hint().upper().unwrap_or(u64::MAX);
+    if announced_bytes.min(max_bytes as u64) <= MAX_BODY_BYTES as u64 {
+        return Ok(None);
+    }
+    let permit = Arc::clone(&console.large_bodies).try_acquire_owned();
+    permit.map(Some).map_err(|_| {
+        ErrorKind::Busy.with(format!(
+            "this broker already receives {MAX_LARGE_BODIES} large files of keys"
+        ))
+    })
 }
 
 async fn read(console: &Console, body: Body, max_bytes: usize) -> Result<Bytes> {
@@ -359,7 +377,9 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
                 ", and may still make the change",
             )
         }
-        Access::Read | Access::Open => (clock.timeout(TIMEOUT, work).await.ok(), ""),
+        Access::Read | Access::ReadByKeys | Access::Open => {
+            (clock.timeout(TIMEOUT, work).await.ok(), "")
+        }
     };
     result.unwrap_or_else(|| {
         Err(unavailable(format!(

@@ -12,6 +12,7 @@ use serde_json::Value;
 use strandline_metadata::{Image, TopicImage};
 use strandline_security::{Topics, short_name};
 use strandline_types::{AclOperation, Resource};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::access::origin::text;
 use crate::access::policy::Policy;
@@ -37,6 +38,8 @@ pub(crate) struct Call {
     /// The path's parameters, in order.
     pub(crate) path: Vec<String>,
     pub(crate) body: Bytes,
+    /// Held as long as a large body is in memory.
+    pub(crate) _body_permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Call {

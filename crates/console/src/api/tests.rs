@@ -62,12 +62,12 @@ fn list_acl_names(all: &mut Value) {
 /// Routes share the types of their parameters. This leaves what one route takes, and adds the bounds.
 fn narrow(operation: &mut Value) {
     let (unused, orders): (&[&str], &[&str]) = match operation["operationId"].as_str().unwrap() {
-        "search_messages" => (&["dry_run"], &[]),
-        "export_messages" => (&["limit", "cursor", "newest_first"], &[]),
-        "tail_messages" => (
+        "search_messages" | "search_keys" => (&["dry_run", "events"], &[]),
+        "export_messages" | "export_keys" => (&["limit", "cursor", "newest_first"], &[]),
+        "tail_messages" | "tail_keys" => (
             &[
                 "limit",
-                "cursor",
+                "events",
                 "newest_first",
                 "from",
                 "to",

@@ -1,10 +1,15 @@
 //! Reads offsets and records from the leaders of one topic.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, FetchLimits, LATEST, Lookup, fetch};
+use bytes::Bytes;
+use strandline_client::partitions::{
+    self, EARLIEST, EARLIEST_LOCAL, FetchLimits, LATEST, Lookup, Scanned, Search,
+};
 use strandline_metadata::TopicImage;
+use strandline_node::cursor::Cursor;
 use strandline_node::text::position::Position;
 use strandline_types::{BrokerId, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
@@ -12,6 +17,9 @@ use strandline_wire::messages::fetch_response::PartitionData;
 use crate::error::{ErrorKind, Result, throttled, unavailable};
 use crate::kafka::client::Client;
 
+const MAX_RESPONSE_BYTES: i32 = 4 << 20;
+
+#[derive(Clone)]
 pub(crate) struct Partitions {
     pub(crate) client: Client,
     pub(crate) topic: Arc<TopicImage>,
@@ -25,6 +33,37 @@ pub(crate) struct Bounds {
     pub(crate) start: Offset,
     pub(crate) disk_start: Offset,
     pub(crate) end: Offset,
+}
+
+/// One request for records.
+pub(crate) struct Fetch<'a> {
+    pub(crate) leader: BrokerId,
+    pub(crate) places: &'a [Place],
+    pub(crate) partition_bytes: i32,
+    pub(crate) wait_ms: i32,
+    /// The encoded selector, with which the leader may filter the records.
+    pub(crate) selector: Option<Bytes>,
+}
+
+/// A partition in a fetch. Only a filtering leader knows the end of the offsets.
+pub(crate) struct Place {
+    pub(crate) index: i32,
+    pub(crate) offsets: Range<Offset>,
+}
+
+impl Place {
+    pub(crate) fn of(index: i32, cursor: &Cursor) -> Self {
+        Self {
+            index,
+            offsets: cursor.next_scan(),
+        }
+    }
+}
+
+pub(crate) fn has_records(data: &PartitionData) -> bool {
+    data.records
+        .as_ref()
+        .is_some_and(|records| !records.is_empty())
 }
 
 impl Partitions {
@@ -117,34 +156,43 @@ impl Partitions {
         }
     }
 
-    pub(crate) async fn fetch(
-        &self,
-        leader: BrokerId,
-        from: &[(i32, Offset)],
-        max_bytes: i32,
-        wait_ms: i32,
-    ) -> Result<Vec<PartitionData>> {
+    pub(crate) async fn fetch(&self, fetch: Fetch<'_>) -> Result<Vec<PartitionData>> {
         let name = self.topic.name().as_str();
         let id = self.current()?.id();
-        let wanted = from
-            .iter()
-            .map(|place| (name, id, place.0, -1, place.1))
-            .collect();
+        let scanned = Vec::from_iter(fetch.places.iter().map(|place| Scanned {
+            wanted: (name, id, place.index, -1, place.offsets.start),
+            end: place.offsets.end,
+        }));
+        let all_bytes = fetch.partition_bytes.saturating_mul(scanned.len() as i32);
         let limits = FetchLimits {
-            wait_ms,
-            partition_bytes: max_bytes,
-            max_bytes,
+            wait_ms: fetch.wait_ms,
+            partition_bytes: fetch.partition_bytes,
+            max_bytes: all_bytes.min(MAX_RESPONSE_BYTES),
         };
-        let response = fetch(&self.client, leader.0, wanted, limits, self.is_committed).await?;
-        if response.throttle_time_ms > 0 {
+        let leader = fetch.leader.0;
+        let is_committed = self.is_committed;
+        let response = match fetch.selector {
+            Some(selector) => {
+                let search = Search {
+                    selector,
+                    partitions: scanned,
+                    limits,
+                    is_committed,
+                };
+                partitions::search(&self.client, leader, search).await?
+            }
+            None => {
+                let wanted = scanned.iter().map(|scanned| scanned.wanted).collect();
+                partitions::fetch(&self.client, leader, wanted, limits, is_committed).await?
+            }
+        };
+        let topics = response.responses.into_iter();
+        let all = Vec::from_iter(topics.flat_map(|topic| topic.partitions));
+        if response.throttle_time_ms > 0 && !all.iter().any(has_records) {
             return Err(throttled(Duration::from_millis(
                 response.throttle_time_ms.unsigned_abs().into(),
             )));
         }
-        Ok(response
-            .responses
-            .into_iter()
-            .flat_map(|topic| topic.partitions)
-            .collect())
+        Ok(all)
     }
 }

@@ -1,6 +1,19 @@
 //! The types of scans, live tails and exports.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+
+/// The parameters that can repeat.
+#[derive(Default)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+pub(crate) struct ExactQuery {
+    /// Returns only messages with exactly one of these keys. Repeat it for several.
+    #[cfg_attr(test, param(value_type = Option<Vec<String>>))]
+    pub(crate) key: Vec<Bytes>,
+    /// Returns only messages with exactly this header, written as `NAME=VALUE`. If it is repeated, all must be present.
+    #[cfg_attr(test, param(value_type = Option<Vec<String>>))]
+    pub(crate) header: Vec<Bytes>,
+}
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
@@ -18,14 +31,18 @@ pub(crate) struct ScanQuery {
     pub(crate) filter: Option<String>,
     /// Makes the filter a case-sensitive regular expression.
     pub(crate) regex: Option<bool>,
-    /// Conditions on the JSON in the value, or with `field=key` in the key, such as `items[*].sku = A7 and total > 100`.
+    /// Conditions on fields of the value, such as `items[*].sku = A7 and total > 100`, or of the key, such as `key:id = 7`.
+    /// With `field=key` and no exact key, a plain path is in the key.
     /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=` and `~` (contains). A path alone requires the field.
     #[serde(rename = "where")]
     pub(crate) conditions: Option<String>,
     /// Where the filter looks.
     #[cfg_attr(test, param(inline))]
     pub(crate) field: Option<Field>,
-    /// Reads only the partition that Java's partitioner gives a key, and says so in a notice. `filter` must be the whole key, with `field=key`.
+    /// How `key` and the lines of a file of keys are written.
+    #[cfg_attr(test, param(inline))]
+    pub(crate) key_encoding: Option<KeyEncoding>,
+    /// Makes `filter` an exact key, like `key`.
     pub(crate) key_partition: Option<bool>,
     /// Includes the records of open and aborted transactions.
     pub(crate) uncommitted: Option<bool>,
@@ -33,10 +50,32 @@ pub(crate) struct ScanQuery {
     pub(crate) newest_first: Option<bool>,
     /// 50 by default, and at most 500.
     pub(crate) limit: Option<usize>,
-    /// Continues an earlier scan. Repeat its other parameters.
+    /// Continues an earlier search or tail. Repeat its other parameters.
     pub(crate) cursor: Option<String>,
     /// Only checks the request, and responds with status 204.
     pub(crate) dry_run: Option<bool>,
+    /// Adds the `progress`, `notice` and `end` lines of a search to an export. Its `end` line then says whether it is complete.
+    pub(crate) events: Option<bool>,
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum KeyEncoding {
+    #[default]
+    Text,
+    Hex,
+    Base64,
+}
+
+impl From<KeyEncoding> for strandline_search::KeyEncoding {
+    fn from(encoding: KeyEncoding) -> Self {
+        match encoding {
+            KeyEncoding::Text => Self::Text,
+            KeyEncoding::Hex => Self::Hex,
+            KeyEncoding::Base64 => Self::Base64,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -109,28 +148,38 @@ pub(crate) struct Progress {
     /// 0 in a live tail, and until the range is known.
     pub(crate) total_offsets: u64,
     pub(crate) scanned_bytes: u64,
+    /// The records that may be matches, but could not be decoded. A search also counts those of its earlier pages.
+    pub(crate) undecodable: u64,
     /// The matches that a live tail has left out to keep up.
     pub(crate) omitted: u64,
     /// Why the scan makes no progress, such as a partition without a leader.
     pub(crate) waiting: Option<String>,
+    /// Names the index that would make this slow search fast.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) hint: Option<String>,
+    /// Where a live tail can resume, if that has changed. The resumed tail repeats the messages that followed this line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cursor: Option<String>,
 }
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct End {
     pub(crate) reason: EndReason,
-    /// Explains `stopped` and `failed`.
+    /// Explains `stopped` and `failed`, or counts the undecodable records.
     pub(crate) detail: Option<String>,
     /// Set if the scan can continue.
     pub(crate) cursor: Option<String>,
 }
 
-/// `limit`: the requested number of messages was found. `stopped`: the scan has reached its limit of bytes or time, or another scan needed its slot.
+/// `limit`: the requested number of messages was found. `incomplete`: the whole range was read, but has undecodable records.
+/// `stopped`: a tail has run for an hour, or another scan needed its slot.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum EndReason {
     Complete,
+    Incomplete,
     Limit,
     Stopped,
     Failed,

@@ -1,24 +1,31 @@
-//! Decides whether a record matches. The time is linear in the record's size.
+//! Decides whether a record matches a scan's selector and its text. The time is linear in the record's size.
+//! Rules: SE-40, SE-41.
 
+use bytes::Bytes;
 use regex::bytes::{Regex, RegexBuilder};
 use strandline_records::Record;
-use strandline_schemas::Texts;
+use strandline_schemas::{Frame, Part, SchemaId, Texts};
+use strandline_search::{Criteria, Selector, SelectorError, Verdict};
 
-use crate::error::{ErrorKind, Result};
+use crate::error::{ApiError, ErrorKind, Result};
 use crate::model::messages::{Field, ScanQuery};
-use crate::scan::condition::{self, Condition};
 
 const MAX_BYTES: usize = 1000;
 const MAX_COMPILED_BYTES: usize = 1 << 20;
 
+/// The default accepts every record.
+#[derive(Default)]
 pub(crate) struct Filter {
+    pub(crate) selector: Selector,
+    /// What a fetch sends, unless the selector is empty.
+    pub(crate) encoded_selector: Option<Bytes>,
     pattern: Option<Regex>,
-    conditions: Vec<Condition>,
     field: Field,
 }
 
 impl Filter {
-    pub(crate) fn of(query: &ScanQuery) -> Result<Option<Self>> {
+    /// `criteria` has the request's exact keys and headers.
+    pub(crate) fn of(query: &ScanQuery, mut criteria: Criteria) -> Result<Self> {
         for (name, text) in [("filter", &query.filter), ("where", &query.conditions)] {
             if text.as_ref().is_some_and(|text| text.len() > MAX_BYTES) {
                 return Err(
@@ -26,78 +33,190 @@ impl Filter {
                 );
             }
         }
-        let text = query.filter.as_deref().filter(|text| !text.is_empty());
-        let conditions = query
-            .conditions
-            .as_deref()
-            .filter(|text| !text.trim().is_empty());
-        if text.or(conditions).is_none() {
-            return Ok(None);
+        let mut text = query.filter.as_deref().filter(|text| !text.is_empty());
+        if query.key_partition == Some(true) {
+            criteria.keys.push(filter_as_key(query, text.take())?);
         }
-        let conditions = conditions.map_or(Ok(Vec::new()), condition::parse);
-        Ok(Some(Self {
+        let field = query.field.unwrap_or_default();
+        let conditions = query.conditions.clone();
+        criteria.conditions = Vec::from_iter(conditions.filter(|text| !text.trim().is_empty()));
+        criteria.has_key_as_root = field == Field::Key && criteria.keys.is_empty();
+        let selector = Selector::new(criteria)?;
+        Ok(Self {
+            encoded_selector: (!selector.is_empty()).then(|| selector.encode()),
             pattern: text
-                .map(|text| Self::pattern(text, query.regex == Some(true)))
+                .map(|text| pattern(text, query.regex == Some(true)))
                 .transpose()?,
-            conditions: conditions.map_err(|why| {
-                ErrorKind::Invalid.with(format!("the JSON condition (where) {why}"))
-            })?,
-            field: query.field.unwrap_or_default(),
-        }))
-    }
-
-    fn pattern(text: &str, is_regex: bool) -> Result<Regex> {
-        let pattern = if is_regex {
-            text.to_owned()
-        } else {
-            regex::escape(text)
-        };
-        let pattern = RegexBuilder::new(&pattern)
-            .case_insensitive(!is_regex)
-            .size_limit(MAX_COMPILED_BYTES)
-            .build();
-        pattern.map_err(|error| {
-            // The earlier lines only point at the place.
-            let text = error.to_string();
-            let why = text
-                .lines()
-                .last()
-                .unwrap_or_default()
-                .trim_start_matches("error: ");
-            ErrorKind::Invalid.with(format!(
-                "the filter is not a usable regular expression: {why}"
-            ))
+            selector,
+            field,
         })
     }
 
-    pub(crate) fn matches(&self, record: &Record, texts: &Texts) -> bool {
+    /// Returns `true` if a verdict can depend on the registry.
+    pub(crate) fn needs_texts(&self) -> bool {
+        self.pattern.is_some() || !self.selector.decoded_parts().is_empty()
+    }
+
+    pub(crate) fn test(&self, record: &Record, texts: &Texts) -> Verdict {
+        let selected = self.selector.test(record, texts);
+        let Some(pattern) = self
+            .pattern
+            .as_ref()
+            .filter(|_| selected != Verdict::NoMatch)
+        else {
+            return selected;
+        };
         let [key, value] = texts
             .each_ref()
             .map(|text| text.as_ref()?.as_ref().ok().map(String::as_bytes));
-        let document = match self.field {
-            Field::Key => key.or(record.key.as_deref()),
-            _ => value.or(record.value.as_deref()),
-        };
-        if !self
-            .conditions
-            .iter()
-            .all(|condition| condition.holds(document.unwrap_or_default()))
-        {
-            return false;
-        }
-        let Some(pattern) = &self.pattern else {
-            return true;
-        };
         let has = |field, bytes: Option<&[u8]>| {
             [Field::Any, field].contains(&self.field)
                 && bytes.is_some_and(|bytes| pattern.is_match(bytes))
         };
-        has(Field::Key, key)
+        let is_found = has(Field::Key, key)
             || has(Field::Value, value)
             || has(Field::Key, record.key.as_deref())
             || has(Field::Value, record.value.as_deref())
             || record.headers.iter().any(|(key, value)| {
                 has(Field::Headers, Some(key)) || has(Field::Headers, value.as_deref())
-            })
+            });
+        // Many binary keys only look as if they named a schema, so they count only if the filter asks for keys.
+        let undecoded = match self.field {
+            Field::Any | Field::Value => value.is_none().then_some(Part::Value),
+            Field::Key => key.is_none().then_some(Part::Key),
+            Field::Headers => None,
+        };
+        match undecoded {
+            _ if is_found => selected,
+            Some(part) if names_schema(record, part) => Verdict::Undecodable(part),
+            _ => Verdict::NoMatch,
+        }
+    }
+}
+
+/// A small binary number starts with what looks like the id 0, which no registry assigns.
+pub(crate) fn names_schema(record: &Record, part: Part) -> bool {
+    Frame::of(record, part).is_some_and(|frame| frame.id != SchemaId::Number(0))
+}
+
+impl From<SelectorError> for ApiError {
+    fn from(error: SelectorError) -> Self {
+        match error {
+            SelectorError::Condition(why) => {
+                ErrorKind::Invalid.with(format!("the JSON condition (where) {why}"))
+            }
+            SelectorError::OverLimit { .. } => ErrorKind::OverLimit.with(error.to_string()),
+            SelectorError::Malformed => ErrorKind::Invalid.with(error.to_string()),
+        }
+    }
+}
+
+fn filter_as_key(query: &ScanQuery, text: Option<&str>) -> Result<Bytes> {
+    let why = match (text, query.field) {
+        (None, _) => "needs the whole key as the filter",
+        (_, Some(Field::Value | Field::Headers)) => {
+            "needs a filter that looks in the key (field=key)"
+        }
+        _ if query.regex == Some(true) => "needs the key itself, not a regular expression",
+        (Some(key), _) => return Ok(Bytes::copy_from_slice(key.as_bytes())),
+    };
+    Err(ErrorKind::Invalid.with(format!("key_partition {why}")))
+}
+
+fn pattern(text: &str, is_regex: bool) -> Result<Regex> {
+    let pattern = if is_regex {
+        text.to_owned()
+    } else {
+        regex::escape(text)
+    };
+    let pattern = RegexBuilder::new(&pattern)
+        .case_insensitive(!is_regex)
+        .size_limit(MAX_COMPILED_BYTES)
+        .build();
+    pattern.map_err(|error| {
+        // The earlier lines only point at the place.
+        let text = error.to_string();
+        let why = text
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .trim_start_matches("error: ");
+        ErrorKind::Invalid.with(format!(
+            "the filter is not a usable regular expression: {why}"
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn filter(query: Value, keys: &[&'static str]) -> Result<Filter> {
+        let criteria = Criteria {
+            keys: keys.iter().copied().map(Bytes::from).collect(),
+            ..Criteria::default()
+        };
+        Filter::of(&serde_json::from_value(query).unwrap(), criteria)
+    }
+
+    fn verdict(filter: &Filter, key: &'static str, value: &'static str) -> Verdict {
+        let record = Record {
+            offset: 0,
+            timestamp: 0,
+            key: Some(key.into()),
+            value: Some(value.into()),
+            headers: Vec::new(),
+        };
+        filter.test(&record, &Texts::default())
+    }
+
+    #[test]
+    fn key_partition_makes_the_filter_an_exact_key() {
+        let query =
+            json!({"key_partition": true, "filter": "a471", "field": "key", "where": "n=1"});
+        let exact = filter(query, &[]).unwrap();
+        assert_eq!(verdict(&exact, "a471", r#"{"n":1}"#), Verdict::Match);
+        assert_eq!(verdict(&exact, "a471", r#"{"n":2}"#), Verdict::NoMatch);
+        for other in ["a4710", "A471"] {
+            assert_eq!(verdict(&exact, other, r#"{"n":1}"#), Verdict::NoMatch);
+        }
+        for (query, cause) in [
+            (json!({"key_partition": true, "filter": ""}), "whole key"),
+            (
+                json!({"key_partition": true, "filter": "k", "field": "value"}),
+                "field=key",
+            ),
+            (
+                json!({"key_partition": true, "filter": "k", "regex": true}),
+                "regular expression",
+            ),
+        ] {
+            assert!(filter(query, &[]).err().unwrap().message.contains(cause));
+        }
+    }
+
+    #[test]
+    fn a_condition_applies_to_the_key_only_without_an_exact_key() {
+        let query = json!({"field": "key", "where": "n=1"});
+        let one = r#"{"n":1}"#;
+        let in_key = filter(query.clone(), &[]).unwrap();
+        assert_eq!(verdict(&in_key, one, "{}"), Verdict::Match);
+        let in_value = filter(query, &[one]).unwrap();
+        assert_eq!(verdict(&in_value, one, "{}"), Verdict::NoMatch);
+        assert_eq!(verdict(&in_value, one, one), Verdict::Match);
+    }
+
+    #[test]
+    fn a_text_may_be_in_a_value_that_lacks_its_schema() {
+        let text = filter(json!({"filter": "47"}), &[]).unwrap();
+        let unknown = Verdict::Undecodable(Part::Value);
+        assert_eq!(verdict(&text, "k", "\0\0\0\0\x01^"), unknown);
+        assert_eq!(verdict(&text, "47", "\0\0\0\0\x01^"), Verdict::Match);
+        assert_eq!(verdict(&text, "k", "\0\0\0\0\0\0\0\x01"), Verdict::NoMatch);
+        let both = filter(json!({"filter": "47", "where": "n"}), &[]).unwrap();
+        assert_eq!(verdict(&both, "k", "plain 47"), unknown);
+        assert_eq!(verdict(&both, "k", "plain"), Verdict::NoMatch);
     }
 }

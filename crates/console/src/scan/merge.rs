@@ -9,12 +9,13 @@ use std::ops::Range;
 use strandline_types::Offset;
 
 use crate::model::messages::Message;
+use crate::scan::matches::Match;
 use crate::scan::range::Part;
 
 pub(crate) struct Merge {
     lanes: Vec<Lane>,
     /// By rank, lane and rank of the offset. It has at most `wanted` entries.
-    pending: BTreeMap<(i64, usize, i64), Message>,
+    pending: BTreeMap<(i64, usize, i64), Match>,
     pub(crate) wanted: usize,
     is_backward: bool,
 }
@@ -23,15 +24,25 @@ struct Lane {
     unread: Part,
     /// The highest rank so far. No later message of the lane gets a lower one.
     rank: i64,
-    /// The offset of the first match that did not fit.
-    dropped: Option<Offset>,
+    /// The number of undecodable records that it has read.
+    undecodable: u64,
+    /// The first match that did not fit. The next page starts there.
+    dropped: Option<Dropped>,
+}
+
+#[derive(Clone, Copy)]
+struct Dropped {
+    offset: Offset,
+    undecodable_before: u64,
 }
 
 /// The result of reading a part of a partition.
 pub(crate) struct Step {
     pub(crate) unread: Range<Offset>,
     /// In the direction of the scan.
-    pub(crate) matches: Vec<Message>,
+    pub(crate) matches: Vec<Match>,
+    /// The number of undecodable records in the offsets that are now read.
+    pub(crate) undecodable: u64,
     /// The timestamp of the record next to `unread`.
     pub(crate) reached_ms: Option<i64>,
 }
@@ -41,6 +52,7 @@ impl Merge {
         let lanes = parts.into_iter().map(|unread| Lane {
             unread,
             rank: i64::MIN,
+            undecodable: 0,
             dropped: None,
         });
         Self {
@@ -73,20 +85,25 @@ impl Merge {
     pub(crate) fn add(&mut self, at: usize, step: Step) {
         let rank = |number: i64| if self.is_backward { !number } else { number };
         let lane = &mut self.lanes[at];
-        for message in step.matches {
-            lane.rank = lane.rank.max(rank(message.timestamp));
+        for mut found in step.matches {
+            found.undecodable_before += lane.undecodable;
+            lane.rank = lane.rank.max(rank(found.message.timestamp));
             self.pending
-                .insert((lane.rank, at, rank(message.offset)), message);
+                .insert((lane.rank, at, rank(found.message.offset)), found);
         }
+        lane.undecodable += step.undecodable;
         lane.rank = lane.rank.max(step.reached_ms.map_or(i64::MIN, rank));
         lane.unread.offsets = step.unread;
         while self.pending.len() > self.wanted
-            && let Some((key, message)) = self.pending.pop_last()
+            && let Some((key, found)) = self.pending.pop_last()
         {
             let dropped = &mut self.lanes[key.1].dropped;
             *dropped = dropped
-                .filter(|offset| rank(*offset) < key.2)
-                .or(Some(message.offset));
+                .filter(|earlier| rank(earlier.offset) < key.2)
+                .or(Some(Dropped {
+                    offset: found.message.offset,
+                    undecodable_before: found.undecodable_before,
+                }));
         }
     }
 
@@ -97,7 +114,16 @@ impl Merge {
             return None;
         }
         self.wanted -= 1;
-        self.pending.pop_first().map(|entry| entry.1)
+        self.pending.pop_first().map(|entry| entry.1.message)
+    }
+
+    /// Counts the undecodable records that a later scan does not read again.
+    pub(crate) fn undecodable(&self) -> u64 {
+        let each = self.lanes.iter().map(|lane| match lane.dropped {
+            Some(dropped) => dropped.undecodable_before,
+            None => lane.undecodable,
+        });
+        each.sum()
     }
 
     /// Returns what a later scan must read, after all messages were taken.
@@ -108,7 +134,7 @@ impl Merge {
                  dropped,
                  ..
              }| {
-                match dropped {
+                match dropped.map(|dropped| dropped.offset) {
                     Some(offset) if self.is_backward => unread.offsets.end = offset + 1,
                     Some(offset) => unread.offsets.start = offset,
                     None => {}
@@ -142,6 +168,7 @@ mod tests {
         let mut step = Step {
             unread: part.offsets.clone(),
             matches: Vec::new(),
+            undecodable: 0,
             reached_ms: None,
         };
         for _ in 0..count {
@@ -154,7 +181,7 @@ mod tests {
             };
             let (timestamp, is_match) = log[offset as usize];
             step.reached_ms = Some(timestamp);
-            step.matches.extend(is_match.then_some(Message {
+            let message = Message {
                 partition: part.index,
                 offset,
                 timestamp,
@@ -163,6 +190,10 @@ mod tests {
                 headers: Vec::new(),
                 is_cold: false,
                 is_truncated: false,
+            };
+            step.matches.extend(is_match.then_some(Match {
+                message,
+                undecodable_before: 0,
             }));
         }
         step

@@ -4,7 +4,7 @@
 //! line, because an aborted response of HTTP/1.0, which some proxies use, looks like any other.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -32,6 +32,9 @@ const SLOT_ATTEMPTS: u32 = 10;
 pub(crate) struct Output {
     pub(crate) console: Arc<Console>,
     pub(crate) progress: Mutex<Progress>,
+    /// Is false for an export that has only records.
+    pub(crate) has_events: bool,
+    undecodable_cause: OnceLock<String>,
     lines: mpsc::Sender<String>,
     slot: Slot,
 }
@@ -48,6 +51,7 @@ impl Output {
         console: &Arc<Console>,
         caller: &Caller,
         kind: Kind,
+        has_events: bool,
     ) -> Result<(Arc<Self>, Stream)> {
         let mut attempts = 1..=SLOT_ATTEMPTS;
         let slot = loop {
@@ -61,6 +65,8 @@ impl Output {
         let output = Arc::new(Self {
             console: Arc::clone(console),
             progress: Mutex::default(),
+            has_events,
+            undecodable_cause: OnceLock::new(),
             lines: sender,
             slot,
         });
@@ -74,14 +80,63 @@ impl Output {
         self.send(lines).await
     }
 
-    pub(crate) async fn event(&self, event: Event) -> Result<()> {
-        self.write(json_line(&event)).await
+    pub(crate) fn kind(&self) -> Kind {
+        self.slot.kind()
     }
 
-    /// Writes the last lines of a search or a tail.
+    /// Says why the scan may lack records.
+    pub(crate) async fn notice(&self, text: String) -> Result<()> {
+        match self.has_events {
+            true => self.write(json_line(&Event::Notice(text))).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Sends a notice about the scan's first undecodable record.
+    pub(crate) async fn explain_undecodable(&self, cause: String) -> Result<()> {
+        let text = format!("the search cannot decode some records, which may be matches: {cause}");
+        match self.undecodable_cause.set(cause) {
+            Ok(()) => self.notice(text).await,
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Returns `None` if the scan has decoded all that its filter needs.
+    pub(crate) fn undecodable_summary(&self) -> Option<String> {
+        let records = match self.progress.lock().undecodable {
+            0 => return None,
+            1 => "1 record could not be decoded, and may be a match".to_owned(),
+            count => format!("{count} records could not be decoded, and may be matches"),
+        };
+        Some(match self.undecodable_cause.get() {
+            Some(cause) => format!("{records}: {cause}"),
+            None => records,
+        })
+    }
+
+    /// Takes offsets out of the progress, because the scan will read them again.
+    pub(crate) fn forget_offsets(&self, count: u64) {
+        let scanned = &mut self.progress.lock().scanned_offsets;
+        *scanned = scanned.saturating_sub(count);
+    }
+
+    /// Writes the last lines of a scan with events.
     pub(crate) async fn end(&self, result: Result<()>, cursor: Option<String>) -> Result<()> {
         self.progress.lock().waiting = None;
-        self.write(self.progress_line() + &end_line(result, cursor))
+        let detail = self.undecodable_summary();
+        let end = match result {
+            Ok(()) => End {
+                reason: match (&cursor, &detail) {
+                    (Some(_), _) => EndReason::Limit,
+                    (None, Some(_)) => EndReason::Incomplete,
+                    (None, None) => EndReason::Complete,
+                },
+                detail,
+                cursor,
+            },
+            Err(error) => early_end(error, cursor),
+        };
+        self.write(self.progress_line() + &json_line(&Event::End(end)))
             .await
     }
 
@@ -102,7 +157,15 @@ impl Output {
     }
 
     fn progress_line(&self) -> String {
-        json_line(&Event::Progress(self.progress.lock().clone()))
+        let mut progress = self.progress.lock();
+        let mut sent = progress.clone();
+        // A cursor can be long, so each is sent once.
+        sent.cursor = progress.cursor.take();
+        // A backward search reads some offsets twice.
+        if sent.total_offsets > 0 {
+            sent.scanned_offsets = sent.scanned_offsets.min(sent.total_offsets);
+        }
+        json_line(&Event::Progress(sent))
     }
 
     async fn send(&self, item: String) -> Result<()> {
@@ -132,7 +195,7 @@ impl Stream {
     pub(crate) fn respond(self, proof: Proof, scan: BoxFuture<'static, Result<()>>) -> Response {
         let Self { output, mut lines } = self;
         let (ended, outcome) = oneshot::channel();
-        let is_export = output.slot.kind() == Kind::Export;
+        let is_export = output.kind() == Kind::Export;
         strandline_env::spawn("scan a topic", async move {
             let result = tokio::select! {
                 result = scan => result,
@@ -150,7 +213,7 @@ impl Stream {
             let mut items = Vec::new();
             if let Err(error) = result.map_err(unavailable).flatten() {
                 let must_abort = is_export || error.error != ErrorKind::OverLimit;
-                items.push(Ok(end_line(Err(error), None)));
+                items.push(Ok(json_line(&Event::End(early_end(error, None)))));
                 items.extend(must_abort.then(|| Err(io::Error::other("the scan was aborted"))));
             }
             // The server sends its buffer while it waits, and drops it at an error.
@@ -171,16 +234,13 @@ impl Stream {
     }
 }
 
-fn end_line(result: Result<()>, cursor: Option<String>) -> String {
-    let reason = match &result {
-        Ok(()) if cursor.is_none() => EndReason::Complete,
-        Ok(()) => EndReason::Limit,
-        Err(error) if error.error == ErrorKind::OverLimit => EndReason::Stopped,
-        Err(_) => EndReason::Failed,
-    };
-    json_line(&Event::End(End {
-        reason,
-        detail: result.err().map(|error| error.message),
+fn early_end(error: ApiError, cursor: Option<String>) -> End {
+    End {
+        reason: match error.error {
+            ErrorKind::OverLimit => EndReason::Stopped,
+            _ => EndReason::Failed,
+        },
+        detail: Some(error.message),
         cursor,
-    }))
+    }
 }

@@ -10,7 +10,6 @@ use strandline_types::Offset;
 use crate::error::{ErrorKind, Result};
 use crate::kafka::partitions::{Bounds, Partitions};
 use crate::model::messages::ScanQuery;
-use crate::scan::key_partition::KeyPartition;
 
 /// The cursor of this many partitions fits into a URL.
 const MAX_PARTITIONS: usize = 2000;
@@ -23,7 +22,8 @@ pub(crate) struct Selection {
     /// Whether the client has left out no partition.
     pub(crate) has_all: bool,
     pub(crate) times: RangeInclusive<i64>,
-    key_partition: Option<KeyPartition>,
+    /// The number of undecodable records on the pages before the cursor.
+    pub(crate) earlier_undecodable: u64,
     from: Position,
     to: Position,
     includes_late: Option<bool>,
@@ -70,14 +70,10 @@ impl Selection {
         {
             return Err(ErrorKind::Invalid.with("from is after to"));
         }
-        let key_partition = KeyPartition::of(query, partitions.topic.partitions().len())?;
         let mut selection = Self {
-            indexes: match key_partition {
-                Some(chosen) => vec![chosen.index],
-                None => partitions.choose(query.partitions.as_deref())?,
-            },
-            has_all: query.partitions.is_none() && key_partition.is_none(),
-            key_partition,
+            indexes: partitions.choose(query.partitions.as_deref())?,
+            has_all: query.partitions.is_none(),
+            earlier_undecodable: 0,
             times: from.time_ms().unwrap_or(i64::MIN)
                 ..=to.time_ms().map_or(i64::MAX, |end_ms| end_ms - 1),
             includes_late: query.include_late,
@@ -103,13 +99,14 @@ impl Selection {
         Ok(selection)
     }
 
-    /// Says that the scan reads only a key's partition, if it does.
-    pub(crate) fn key_notice(&self) -> Option<String> {
-        self.key_partition.map(KeyPartition::notice)
+    pub(crate) fn is_resumed(&self) -> bool {
+        self.resumed.is_some()
     }
 
     /// A cursor has its own times, because an age such as `-1h` has moved since.
     fn resume(&mut self, text: &str) -> Option<()> {
+        let (text, undecodable) = text.split_once('_').unwrap_or((text, "0"));
+        self.earlier_undecodable = undecodable.parse().ok()?;
         let numbers: Vec<i64> = text
             .split('.')
             .map(|number| number.parse().ok())
@@ -130,7 +127,17 @@ impl Selection {
     }
 
     /// Returns `None` if nothing is left to read.
-    pub(crate) fn cursor(&self, partitions: &Partitions, unread: &[Part]) -> Option<String> {
+    pub(crate) fn cursor(
+        &self,
+        partitions: &Partitions,
+        unread: &[Part],
+        undecodable: u64,
+    ) -> Option<String> {
+        // A broker of the last release also accepts a cursor without this number.
+        let suffix = match undecodable {
+            0 => String::new(),
+            count => format!("_{count}"),
+        };
         let open = unread.iter().filter(|part| !part.offsets.is_empty());
         let ranges = String::from_iter(open.map(|part| {
             format!(
@@ -140,7 +147,7 @@ impl Selection {
         }));
         (!ranges.is_empty()).then(|| {
             format!(
-                "{}.{}.{}{ranges}",
+                "{}.{}.{}{ranges}{suffix}",
                 partitions.topic.id(),
                 self.times.start(),
                 self.times.end()
@@ -183,8 +190,7 @@ impl Selection {
             .iter_mut()
             .zip(starts)
             .for_each(|(part, start)| part.offsets.start = start);
-        let mut notices = Vec::from_iter(self.key_notice());
-        notices.extend(self.unreadable(&bounds, &parts, &high_watermarks));
+        let mut notices = self.unreadable(&bounds, &parts, &high_watermarks);
         self.add_skips(partitions, &mut parts).await?;
         let ends = partitions.resolve(&bounds, self.to).await?;
         let mut shortened = parts.clone();

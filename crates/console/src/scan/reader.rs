@@ -1,56 +1,43 @@
-//! Fetches, decodes and filters the records of a scan, within its limits.
+//! Fetches the records of a scan, and has them decoded and filtered.
+//! Rules: SE-40.
 //!
 //! **Retries**: a cursor advances only past decoded records, so a new leader repeats and skips none.
 
-use std::ops::ControlFlow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strandline_client::partitions::EARLIEST;
 use strandline_client::{Client as _, Retry, check, only};
 use strandline_node::cursor::Cursor;
-use strandline_records::Record;
-use strandline_schemas::Texts;
+use strandline_search::Indexer;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::error::{ApiError, ErrorKind, Result, unavailable};
 use crate::kafka::client::Client;
-use crate::kafka::partitions::Partitions;
-use crate::scan::decoding::Decoding;
+use crate::kafka::partitions::{Fetch, Partitions, Place, has_records};
 use crate::scan::filter::Filter;
 use crate::scan::output::Output;
-use crate::scan::preview;
+use crate::scan::turn::{Passed, Sink, Turn};
+use crate::slots::Kind;
 
 pub(crate) const FETCH_BYTES: i32 = 1 << 20;
-const MAX_TIME: Duration = Duration::from_secs(3600);
-const MAX_SCANNED_BYTES: u64 = 10 << 30;
-const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
-/// A decoder serves another scan after this many bytes of records.
-const TURN_BYTES: usize = 8 << 20;
-/// What a key or value counts that cannot be decoded, because it may have cost a request to the registry.
-const UNDECODED_BYTES: usize = 4 << 10;
+const WAIT_MS: i32 = 100;
+/// A filtering leader has more to do, and each fetch repeats the selector.
+const SEARCH_WAIT_MS: i32 = 500;
+/// The partitions that a scan has the leaders filter at a time.
+const PARALLEL_SEARCHES: usize = 256;
+/// A scan is slow after this many bytes, or after this time.
+const SLOW_BYTES: u64 = 64 << 20;
+const SLOW_TIME: Duration = Duration::from_secs(5);
 
+#[derive(Clone)]
 pub(crate) struct Reader {
     pub(crate) partitions: Partitions,
     pub(crate) output: Arc<Output>,
-    pub(crate) filter: Option<Arc<Filter>>,
+    pub(crate) filter: Arc<Filter>,
     pub(crate) began: Instant,
-}
-
-/// Receives the matches on a decoder's thread. It must copy what it keeps, because a record pins its whole batch.
-pub(crate) trait Sink: Default + Send + 'static {
-    fn accept(&mut self, partition: i32, record: Record, texts: Texts) -> ControlFlow<()>;
-}
-
-/// What a read has passed over.
-#[derive(Default)]
-pub(crate) struct Passed {
-    pub(crate) bytes: usize,
-    pub(crate) first_ms: Option<i64>,
-    pub(crate) last_ms: Option<i64>,
-    /// Describes the offsets that were deleted before the read.
-    pub(crate) gap: Option<String>,
 }
 
 impl Reader {
@@ -62,47 +49,77 @@ impl Reader {
         max_bytes: i32,
         sink: &mut impl Sink,
     ) -> Result<Passed> {
-        let data = Box::pin(self.fetch(index, cursor, max_bytes)).await?;
+        let places = [Place::of(index, cursor)];
+        let data = only(Box::pin(self.fetch(&places, max_bytes)).await?)?;
         Box::pin(self.decode(data, cursor, sink)).await
     }
 
-    async fn fetch(&self, index: i32, cursor: &Cursor, max_bytes: i32) -> Result<PartitionData> {
+    /// Returns how many partitions to read at a time. That is `unfiltered` unless the leaders filter them.
+    pub(crate) fn parallel_partitions(&self, unfiltered: usize) -> usize {
+        match self.filter.encoded_selector {
+            Some(_) => PARALLEL_SEARCHES,
+            None => unfiltered,
+        }
+    }
+
+    /// Splits partitions into fetches. Those of one leader share a fetch if it carries a selector.
+    pub(crate) fn group<T>(&self, all: Vec<T>, index: impl Fn(&T) -> i32) -> Result<Vec<Vec<T>>> {
+        if self.filter.encoded_selector.is_none() {
+            return Ok(all.into_iter().map(|one| vec![one]).collect());
+        }
+        let topic = self.partitions.current()?;
+        let mut by_leader = BTreeMap::<_, Vec<T>>::new();
+        for one in all {
+            let partition = topic.partition(index(&one));
+            let leader = partition.and_then(|partition| partition.leader);
+            by_leader.entry(leader).or_default().push(one);
+        }
+        Ok(by_leader.into_values().collect())
+    }
+
+    /// Fetches from the first place's leader until some places have a response for [`Reader::decode`].
+    /// The caller asks again for the others. `max_bytes` applies to each place.
+    pub(crate) async fn fetch(
+        &self,
+        places: &[Place],
+        max_bytes: i32,
+    ) -> Result<Vec<PartitionData>> {
         let mut retry = Retry::default();
-        let partitions = &self.partitions;
         loop {
-            self.check_limits()?;
-            let attempt = async {
-                let data = only(
-                    partitions
-                        .fetch(
-                            partitions.leader(index)?,
-                            &[(index, cursor.next)],
-                            max_bytes,
-                            100,
-                        )
-                        .await?,
-                )?;
-                self.check(&data).map(|()| data)
-            };
-            match attempt.await {
-                Ok(data)
-                    if data.error_code != 0
-                        || data
-                            .records
-                            .as_ref()
-                            .is_some_and(|records| !records.is_empty()) =>
-                {
-                    return Ok(data);
-                }
-                Ok(_) => {
-                    let why = format!(
-                        "{} waits for the bucket, or for a replay quota",
-                        partitions.title(index)
-                    );
-                    self.wait(ErrorKind::Busy.with(why), &mut retry).await?;
-                }
+            match self.fetch_once(places, max_bytes).await {
+                Ok(usable) => return Ok(usable),
                 Err(error) => self.wait(error, &mut retry).await?,
             }
+        }
+    }
+
+    async fn fetch_once(&self, places: &[Place], max_bytes: i32) -> Result<Vec<PartitionData>> {
+        let Some(first) = places.first() else {
+            return Ok(Vec::new());
+        };
+        let selector = self.filter.encoded_selector.clone();
+        let fetch = Fetch {
+            leader: self.partitions.leader(first.index)?,
+            wait_ms: selector.as_ref().map_or(WAIT_MS, |_| SEARCH_WAIT_MS),
+            partition_bytes: max_bytes,
+            places,
+            selector,
+        };
+        let title = self.partitions.title(first.index);
+        let why = format!("{title} waits for the bucket, or for a replay quota");
+        let mut obstacle = ErrorKind::Busy.with(why);
+        let mut usable = Vec::new();
+        for data in self.partitions.fetch(fetch).await? {
+            match self.check(&data) {
+                Ok(()) if data.error_code != 0 || has_records(&data) => usable.push(data),
+                Ok(()) => {}
+                Err(error) if error.is_retriable() => obstacle = error,
+                Err(error) => return Err(error),
+            }
+        }
+        match usable.is_empty() {
+            true => Err(obstacle),
+            false => Ok(usable),
         }
     }
 
@@ -120,15 +137,8 @@ impl Reader {
         Ok(())
     }
 
-    pub(crate) fn check_limits(&self) -> Result<()> {
-        let limit = if self.output.console.node.host.clock.since(self.began) > MAX_TIME {
-            "one hour"
-        } else if self.output.progress.lock().scanned_bytes > MAX_SCANNED_BYTES {
-            "10 GiB"
-        } else {
-            return Ok(());
-        };
-        Err(ErrorKind::OverLimit.with(format!("the scan has reached its limit of {limit}")))
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.partitions.client.clock().since(self.began)
     }
 
     /// Fails unless [`Reader::decode`] can use the response.
@@ -144,6 +154,7 @@ impl Reader {
         )?)
     }
 
+    /// Tests each record, also if the leader has filtered them, because an older one does not.
     pub(crate) async fn decode(
         &self,
         data: PartitionData,
@@ -155,29 +166,19 @@ impl Reader {
         if data.error_code != 0 {
             return Box::pin(self.skip_deleted(index, cursor)).await;
         }
+        let console = &self.output.console;
         let client = self.partitions.client.clone();
-        let bytes = data.records.as_ref().map_or(0, |records| records.len());
-        let turn = Arc::clone(&self.output.console.decoders)
-            .acquire_owned()
-            .await;
+        let received_bytes = data.records.as_ref().map_or(0, |records| records.len());
+        let decoder = Arc::clone(&console.decoders).acquire_owned().await;
         let mut own = cursor.clone();
         let mut filled = std::mem::take(sink);
-        let filter = self.filter.clone();
-        let mut decoding = Decoding::new(
-            self.output.console.registry.clone(),
-            self.partitions.topic.name().as_str(),
-        );
+        let topic = self.partitions.topic.name().as_str();
+        let turn = Turn::new(Arc::clone(&self.filter), console.registry.clone(), topic);
         let job = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _decoder = decoder;
             let clock = &client.node.host.clock;
             let began = clock.instant();
-            let passed = pass(
-                data,
-                &mut own,
-                filter.as_deref(),
-                &mut decoding,
-                &mut |record, texts| filled.accept(index, record, texts),
-            );
+            let passed = turn.run(data, &mut own, &mut filled);
             // The next fetch waits out the pause.
             client
                 .node
@@ -187,18 +188,38 @@ impl Reader {
         });
         let passed;
         (*cursor, *sink, passed) = job.await.map_err(unavailable)?;
-        let mut progress = self.output.progress.lock();
-        progress.waiting = None;
-        progress.scanned_bytes += bytes as u64;
-        progress.scanned_offsets += before - cursor.remaining();
-        match passed {
-            // The next read starts at the bad batch, and reports it.
-            (passed, _) if cursor.remaining() < before => Ok(passed),
-            (_, why) => Err(ErrorKind::Invalid.with(format!(
+        let mut passed = passed.map_err(|why| {
+            ErrorKind::Invalid.with(format!(
                 "{}: cannot read the batch at offset {}: {why}",
                 self.partitions.title(index),
                 cursor.next
-            ))),
+            ))
+        })?;
+        self.add_progress(&passed, before - cursor.remaining(), received_bytes);
+        if let Some(cause) = passed.undecodable_cause.take() {
+            self.output.explain_undecodable(cause).await?;
+        }
+        Ok(passed)
+    }
+
+    fn add_progress(&self, passed: &Passed, offsets: u64, received_bytes: usize) {
+        let mut progress = self.output.progress.lock();
+        progress.waiting = None;
+        progress.scanned_offsets += offsets;
+        let report = passed.report;
+        progress.scanned_bytes += report.map_or(received_bytes as u64, |done| done.scanned_bytes);
+        let is_slow = progress.scanned_bytes > SLOW_BYTES || self.elapsed() > SLOW_TIME;
+        if is_slow
+            && progress.hint.is_none()
+            && self.output.kind() != Kind::Tail
+            && report.is_some_and(|report| !report.has_index)
+        {
+            let fields = Indexer::useful_fields(&self.filter.selector);
+            progress.hint = fields.first().map(|field| {
+                format!(
+                    "this search reads every record. To make it fast, add {field} to the topic's setting strandline.index"
+                )
+            });
         }
     }
 
@@ -220,58 +241,4 @@ impl Reader {
             ..Passed::default()
         })
     }
-}
-
-/// Also returns the reason in case the cursor has not moved.
-fn pass(
-    data: PartitionData,
-    cursor: &mut Cursor,
-    filter: Option<&Filter>,
-    decoding: &mut Decoding,
-    accept: &mut dyn FnMut(Record, Texts) -> ControlFlow<()>,
-) -> (Passed, String) {
-    // Records outside the times also count toward the turn.
-    let times = std::mem::replace(&mut cursor.times, i64::MIN..=i64::MAX);
-    let mut passed = Passed::default();
-    let mut undecoded = None;
-    let result = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
-        passed.bytes += preview::size(&record);
-        passed.last_ms = Some(record.timestamp);
-        passed.first_ms = passed.first_ms.or(passed.last_ms);
-        if times.contains(&record.timestamp) {
-            let texts = decoding.texts(&record);
-            if filter.is_some() && decoding.outage.is_some() {
-                undecoded = Some(record.offset);
-                return ControlFlow::Break(());
-            }
-            passed.bytes += texts
-                .iter()
-                .flatten()
-                .map(|text| text.as_ref().map_or(UNDECODED_BYTES, String::len))
-                .sum::<usize>();
-            if filter.is_none_or(|filter| filter.matches(&record, &texts)) {
-                accept(record, texts)?;
-            }
-        }
-        if passed.bytes < TURN_BYTES {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        }
-    });
-    cursor.times = times;
-    // A filter would miss the matches in records that it cannot decode.
-    if let Some(offset) = undecoded
-        && let Some(outage) = &decoding.outage
-    {
-        cursor.next = offset;
-        return (passed, outage.to_string());
-    }
-    (
-        passed,
-        result.map_or_else(
-            |error| error.to_string(),
-            |()| "it is incomplete".to_owned(),
-        ),
-    )
 }

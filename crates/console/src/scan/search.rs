@@ -1,28 +1,26 @@
 //! Finds the first or the last matches in a range of a topic.
-
-use std::collections::VecDeque;
-use std::ops::ControlFlow;
+//! Rules: SE-41, SE-42.
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use strandline_client::partitions::{LATEST, Offsets};
-use strandline_node::cursor::Cursor;
-use strandline_records::Record;
-use strandline_schemas::Texts;
-use strandline_types::Offset;
 
 use crate::error::{ApiError, Result, json_line};
-use crate::model::messages::{Event, Message};
-use crate::scan::merge::{Merge, Step};
-use crate::scan::preview::{self, PREVIEW_BYTES};
-use crate::scan::range::{self, Part, Selection};
-use crate::scan::reader::{FETCH_BYTES, Reader, Sink};
+use crate::kafka::partitions::Place;
+use crate::model::messages::Event;
+use crate::scan::merge::Merge;
+use crate::scan::range::{self, Selection};
+use crate::scan::reader::{FETCH_BYTES, Reader};
+use crate::scan::schema_keys;
+use crate::scan::turn::Passed;
+use crate::scan::walk::{Outcome, Walk, Window};
 
+/// The partitions that a search reads at a time, unless their leaders filter them.
 const PARALLEL_READS: usize = 6;
+/// The matches that the windows of one round may hold together.
+const MAX_HELD_MATCHES: usize = 6400;
 /// Most searches without a filter need no more of a partition.
 const FIRST_FETCH_BYTES: i32 = 64 << 10;
-/// A backward search reads windows that grow to about this size.
-const WINDOW_BYTES: usize = 4 << 20;
 
 pub(crate) struct Search {
     pub(crate) reader: Reader,
@@ -31,34 +29,12 @@ pub(crate) struct Search {
     pub(crate) is_backward: bool,
 }
 
-/// The first or the last `limit` matches, in the order of their offsets.
-#[derive(Default)]
-pub(crate) struct Matches {
-    pub(crate) messages: VecDeque<Message>,
-    pub(crate) limit: usize,
-    pub(crate) keeps_last: bool,
-    pub(crate) omitted: u64,
-    pub(crate) disk_start: Offset,
-}
-
-impl Sink for Matches {
-    fn accept(&mut self, partition: i32, record: Record, texts: Texts) -> ControlFlow<()> {
-        if self.messages.len() == self.limit {
-            self.messages.pop_front();
-            self.omitted += 1;
-        }
-        self.messages.push_back(preview::message(
-            partition,
-            &record,
-            texts,
-            record.offset < self.disk_start,
-            PREVIEW_BYTES,
-        ));
-        match self.keeps_last || self.messages.len() < self.limit {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
-        }
-    }
+/// One partition's part in a round.
+struct Read {
+    lane: usize,
+    is_first: bool,
+    window: Window,
+    passed: Passed,
 }
 
 impl Search {
@@ -67,13 +43,12 @@ impl Search {
         let mut merge = Merge::new(Vec::new(), 0, false);
         let result = output.with_progress(Box::pin(self.find(&mut merge))).await;
         self.deliver(&mut merge, true).await?;
-        output
-            .end(
-                result,
-                self.selection
-                    .cursor(&self.reader.partitions, &merge.rest()),
-            )
-            .await
+        let undecodable = output.progress.lock().undecodable;
+        let partitions = &self.reader.partitions;
+        let cursor = self
+            .selection
+            .cursor(partitions, &merge.rest(), undecodable);
+        output.end(result, cursor).await
     }
 
     async fn find(&self, merge: &mut Merge) -> Result<()> {
@@ -88,96 +63,79 @@ impl Search {
                 ApiError::from(error).message
             )
         });
-        let (parts, notices) = self.selection.resolve(partitions, 0).await?;
+        let (parts, mut notices) = self.selection.resolve(partitions, 0).await?;
+        if !self.selection.is_resumed() {
+            notices.extend(schema_keys::notice(&self.reader, &parts).await);
+        }
         output.progress.lock().total_offsets = range::count(&parts);
         for notice in notices {
-            output.event(Event::Notice(notice)).await?;
+            output.notice(notice).await?;
         }
-        let mut windows = vec![None; parts.len()];
+        let mut walks = Vec::from_iter(parts.iter().map(|_| Walk::new(self.is_backward)));
         *merge = Merge::new(parts, self.limit, self.is_backward);
         loop {
-            let mut reads = FuturesUnordered::new();
-            for (at, part) in merge.next_lanes(PARALLEL_READS) {
-                let wanted = merge.wanted;
-                let mut window = windows[at];
-                reads.push(async move { (at, self.step(part, wanted, &mut window).await, window) });
-            }
+            let reads = self.next_reads(merge, &mut walks);
             if reads.is_empty() {
                 return Ok(());
             }
+            let groups = self.reader.group(reads, |read| read.window.index)?;
+            let mut fetches =
+                FuturesUnordered::from_iter(groups.into_iter().map(|group| self.read(group)));
             // The reads hold places in the queue for the decoders, so they must not wait for the client.
-            while let Some((at, step, window)) = reads.next().await {
-                windows[at] = window;
-                merge.add(at, step?);
+            while let Some(group) = fetches.next().await {
+                for read in group? {
+                    match walks[read.lane].advance(read.window, &read.passed) {
+                        Outcome::Step(step) => merge.add(read.lane, step),
+                        Outcome::Unfinished => {}
+                        Outcome::Discarded(count) => output.forget_offsets(count),
+                    }
+                }
             }
             self.deliver(merge, false).await?;
         }
     }
 
-    /// Reads one fetch forwards, or one window backwards. `window` is `None` at a partition's first step.
-    async fn step(&self, part: Part, limit: usize, window: &mut Option<i64>) -> Result<Step> {
-        let max_bytes = if window.is_some() {
-            FETCH_BYTES
-        } else {
-            FIRST_FETCH_BYTES
+    fn next_reads(&self, merge: &Merge, walks: &mut [Walk]) -> Vec<Read> {
+        let lanes = merge.next_lanes(self.reader.parallel_partitions(PARALLEL_READS));
+        let limit = merge.wanted.min(MAX_HELD_MATCHES / lanes.len().max(1));
+        let reads = lanes.into_iter().map(|(lane, part)| Read {
+            lane,
+            is_first: walks[lane].is_new(),
+            window: walks[lane].take_window(part, &self.selection.times, limit),
+            passed: Passed::default(),
+        });
+        reads.collect()
+    }
+
+    /// Advances the windows of one leader by one fetch.
+    async fn read(&self, mut group: Vec<Read>) -> Result<Vec<Read>> {
+        let max_bytes = match group.iter().all(|read| read.is_first) {
+            true => FIRST_FETCH_BYTES,
+            false => FETCH_BYTES,
         };
-        let window = window.get_or_insert(limit as i64);
-        let mut unread = part.offsets;
-        let first = if self.is_backward {
-            unread.end = part.skips.end_below(unread.end).max(unread.start);
-            unread.start.max(unread.end - *window)
-        } else {
-            unread.start
-        };
-        let mut cursor =
-            Cursor::within(first..unread.end, self.selection.times.clone(), part.skips);
-        let mut found = Matches {
-            limit,
-            keeps_last: self.is_backward,
-            disk_start: part.disk_start,
-            ..Matches::default()
-        };
-        let mut bytes = 0;
-        let mut reached_ms = None;
-        while cursor.remaining() > 0 {
-            let passed = self
-                .reader
-                .read(part.index, &mut cursor, max_bytes, &mut found)
-                .await?;
-            if let Some(gap) = passed.gap {
-                unread.start = cursor.next;
-                self.reader.output.event(Event::Notice(gap)).await?;
+        let windows = group.iter().map(|read| &read.window);
+        let open = windows.filter(|window| window.cursor.remaining() > 0);
+        let places = Vec::from_iter(open.map(|window| Place::of(window.index, &window.cursor)));
+        for data in Box::pin(self.reader.fetch(&places, max_bytes)).await? {
+            let index = data.partition_index;
+            let Some(read) = group.iter_mut().find(|read| read.window.index == index) else {
+                continue;
+            };
+            let Window { cursor, found, .. } = &mut read.window;
+            read.passed = Box::pin(self.reader.decode(data, cursor, found)).await?;
+            if let Some(gap) = read.passed.gap.clone() {
+                self.reader.output.notice(gap).await?;
             }
-            if !self.is_backward {
-                return Ok(Step {
-                    unread: cursor.next..unread.end,
-                    matches: found.messages.into(),
-                    reached_ms: passed.last_ms,
-                });
-            }
-            bytes += passed.bytes;
-            reached_ms = reached_ms.or(passed.first_ms);
         }
-        *window = if bytes < WINDOW_BYTES {
-            window.saturating_mul(4)
-        } else {
-            *window / 2 + 1
-        };
-        unread.end = first;
-        if let Some(oldest) = found.messages.front().filter(|_| found.omitted > 0) {
-            unread.end = oldest.offset;
-            reached_ms = None;
-        }
-        Ok(Step {
-            unread,
-            matches: found.messages.into_iter().rev().collect(),
-            reached_ms,
-        })
+        Ok(group)
     }
 
     async fn deliver(&self, merge: &mut Merge, has_ended: bool) -> Result<()> {
+        let output = &self.reader.output;
+        let earlier = self.selection.earlier_undecodable;
+        output.progress.lock().undecodable = earlier.saturating_add(merge.undecodable());
         let ready = std::iter::from_fn(|| merge.take(has_ended));
         let lines = String::from_iter(ready.map(|message| json_line(&Event::Message(message))));
-        self.reader.output.write(lines).await
+        output.write(lines).await
     }
 }

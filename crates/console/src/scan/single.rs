@@ -9,7 +9,8 @@ use strandline_schemas::Texts;
 use strandline_types::Offset;
 
 use crate::error::{ErrorKind, Result};
-use crate::scan::reader::{Reader, Sink};
+use crate::scan::reader::Reader;
+use crate::scan::turn::Sink;
 
 pub(crate) struct Single {
     pub(crate) partition: i32,

@@ -1,4 +1,7 @@
 //! Follows the ends of a topic's partitions. Each leader has its own fetch, so a slow one delays no other.
+//! Rules: SE-43.
+
+mod positions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -7,16 +10,19 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_client::Retry;
-use strandline_client::partitions::LATEST;
 use strandline_node::cursor::Cursor;
+use strandline_node::skips::Skips;
 use strandline_types::{BrokerId, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 
-use crate::error::{Result, json_line};
+use crate::error::{ErrorKind, Result, json_line};
+use crate::kafka::partitions::{Bounds, Fetch, Place, has_records};
 use crate::model::messages::Event;
-use crate::scan::range::{self, Selection};
+use crate::scan::matches::Matches;
+use crate::scan::range::{self, Part, Selection};
 use crate::scan::reader::{FETCH_BYTES, Reader};
-use crate::scan::search::Matches;
+use crate::scan::schema_keys;
+use crate::scan::tail::positions::Positions;
 
 /// A fetch delivers its newest matches, and counts the others as omitted.
 const MAX_MATCHES: usize = 500;
@@ -25,65 +31,99 @@ const WAIT_MS: i32 = 500;
 const PACE: Duration = Duration::from_millis(20);
 /// A tail reports a transaction that has hidden records for this long.
 const LONG_TRANSACTION: Duration = Duration::from_secs(3);
+/// A forgotten tab must not keep its slot.
+const MAX_TIME: Duration = Duration::from_secs(3600);
+/// At a tail's pace, a larger selector would cost more than the records that it saves.
+const MAX_SENT_SELECTOR_BYTES: usize = 64 << 10;
 
 pub(crate) struct Tail {
     reader: Reader,
-    next: Mutex<BTreeMap<i32, Offset>>,
+    /// The records before these are delivered.
+    next: Mutex<Positions>,
+    /// The partitions at the tail's start. A resumed tail omits no record before their ends.
+    bounds: BTreeMap<i32, Bounds>,
     /// Where each partition last waited for a transaction, and since when. A report removes the time.
     held: Mutex<BTreeMap<i32, (Offset, Option<Instant>)>>,
     /// Whether it also follows the partitions that are added later.
     has_all: bool,
-    key_notice: Option<String>,
 }
 
 impl Tail {
-    pub(crate) async fn begin(reader: Reader, selection: &Selection) -> Result<Self> {
-        let indexes = &selection.indexes;
-        let ends = reader.partitions.list(indexes, LATEST).await?;
+    pub(crate) async fn begin(
+        reader: Reader,
+        selection: &Selection,
+        cursor: Option<&str>,
+    ) -> Result<Self> {
+        let bounds = reader.partitions.bounds(&selection.indexes).await?;
+        let topic_id = reader.partitions.topic.id();
+        let next = match cursor {
+            None => Positions::from_iter(bounds.iter().map(|bounds| (bounds.index, bounds.end))),
+            Some(cursor) => {
+                positions::parse(cursor, topic_id, &selection.indexes, selection.has_all)
+                    .ok_or_else(|| {
+                        ErrorKind::Invalid.with(
+                            "cursor does not belong to a tail of this topic and these partitions",
+                        )
+                    })?
+            }
+        };
+        let each = bounds.into_iter().map(|bounds| (bounds.index, bounds));
         Ok(Self {
-            next: Mutex::new(indexes.iter().copied().zip(ends).collect()),
+            next: Mutex::new(next),
+            bounds: each.collect(),
             held: Mutex::default(),
-            reader,
             has_all: selection.has_all,
-            key_notice: selection.key_notice(),
+            reader,
         })
     }
 
     pub(crate) async fn run(self) -> Result<()> {
         let output = &self.reader.output;
-        output
-            .end(output.with_progress(Box::pin(self.follow())).await, None)
-            .await
+        self.publish_cursor();
+        let result = output.with_progress(Box::pin(self.follow())).await;
+        output.end(result, Some(self.cursor())).await
+    }
+
+    fn cursor(&self) -> String {
+        positions::format(self.reader.partitions.topic.id(), &self.next.lock())
+    }
+
+    fn publish_cursor(&self) {
+        let cursor = self.cursor();
+        self.reader.output.progress.lock().cursor = Some(cursor);
     }
 
     async fn follow(&self) -> Result<()> {
-        if let Some(notice) = self.key_notice.clone() {
-            self.reader.output.event(Event::Notice(notice)).await?;
+        let parts = Vec::from_iter(self.bounds.values().map(|bounds| Part {
+            index: bounds.index,
+            offsets: bounds.start..bounds.end,
+            disk_start: bounds.disk_start,
+            skips: Skips::default(),
+        }));
+        if let Some(notice) = schema_keys::notice(&self.reader, &parts).await {
+            self.reader.output.notice(notice).await?;
         }
         let mut polls = FuturesUnordered::new();
         let mut busy = BTreeSet::new();
-        loop {
-            self.reader.check_limits()?;
-            for (leader, from) in self.idle(&busy)? {
-                busy.extend(from.iter().map(|place| place.0));
+        while self.reader.elapsed() <= MAX_TIME {
+            for (leader, places) in self.idle(&busy)? {
+                busy.extend(places.iter().map(|place| place.index));
                 polls.push(async move {
-                    if let Err(error) = self.poll(leader, &from).await {
+                    if let Err(error) = self.poll(leader, &places).await {
                         // A tail outlasts any outage.
                         self.reader.wait(error, &mut Retry::default()).await?;
                     }
-                    Result::Ok(from)
+                    Result::Ok(places)
                 });
             }
-            for (index, _) in polls.next().await.transpose()?.unwrap_or_default() {
-                busy.remove(&index);
+            for place in polls.next().await.transpose()?.unwrap_or_default() {
+                busy.remove(&place.index);
             }
         }
+        Err(ErrorKind::OverLimit.with("the tail has reached its limit of one hour"))
     }
 
-    fn idle(
-        &self,
-        busy: &BTreeSet<i32>,
-    ) -> Result<BTreeMap<Option<BrokerId>, Vec<PartitionPosition>>> {
+    fn idle(&self, busy: &BTreeSet<i32>) -> Result<BTreeMap<Option<BrokerId>, Vec<Place>>> {
         let topic = self.reader.partitions.current()?;
         let mut next = self.next.lock();
         if self.has_all {
@@ -92,14 +132,14 @@ impl Tail {
         }
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
         for (&index, &offset) in next.iter().filter(|entry| !busy.contains(entry.0)) {
+            let leader = topic
+                .partition(index)
+                .and_then(|partition| partition.leader);
+            let offsets = offset..Offset::MAX;
             by_leader
-                .entry(
-                    topic
-                        .partition(index)
-                        .and_then(|partition| partition.leader),
-                )
+                .entry(leader)
                 .or_default()
-                .push((index, offset));
+                .push(Place { index, offsets });
         }
         Ok(by_leader)
     }
@@ -123,64 +163,80 @@ impl Tail {
         )))
     }
 
-    async fn poll(&self, leader: Option<BrokerId>, from: &[PartitionPosition]) -> Result<()> {
+    async fn poll(&self, leader: Option<BrokerId>, places: &[Place]) -> Result<()> {
         let Reader {
-            partitions, output, ..
+            partitions,
+            output,
+            filter,
+            ..
         } = &self.reader;
-        let leader = leader.map_or_else(|| partitions.leader(from[0].0), Ok)?;
+        let has_backlog = places.iter().any(|place| {
+            let bounds = self.bounds.get(&place.index);
+            bounds.is_some_and(|bounds| place.offsets.start < bounds.end)
+        });
+        let selector = filter.encoded_selector.clone();
+        let fetch = Fetch {
+            leader: leader.map_or_else(|| partitions.leader(places[0].index), Ok)?,
+            partition_bytes: if has_backlog {
+                FETCH_BYTES / 4
+            } else {
+                4 * FETCH_BYTES
+            },
+            wait_ms: WAIT_MS,
+            selector: selector.filter(|field| field.len() <= MAX_SENT_SELECTOR_BYTES),
+            places,
+        };
         let mut found = Matches {
             limit: MAX_MATCHES,
-            keeps_last: true,
+            keeps_last: !has_backlog,
             ..Matches::default()
         };
+        let mut reached = Positions::new();
         let mut result = Ok(());
-        let mut lines = String::new();
-        for data in partitions
-            .fetch(leader, from, 4 * FETCH_BYTES, WAIT_MS)
-            .await?
-        {
-            lines.extend(
-                self.long_transaction(&data)
-                    .map(|notice| json_line(&Event::Notice(notice))),
-            );
-            let index = data.partition_index;
-            let checked = self.reader.check(&data);
-            let is_empty = data.error_code == 0
-                && data
-                    .records
-                    .as_ref()
-                    .is_none_or(|records| records.is_empty());
-            let next = self
-                .next
-                .lock()
-                .get(&index)
-                .copied()
-                .filter(|_| checked.is_ok() && !is_empty);
-            result = result.and(checked);
-            let Some(next) = next else { continue };
-            let mut cursor = Cursor::new(next..Offset::MAX);
-            match self.reader.decode(data, &mut cursor, &mut found).await {
-                Ok(passed) => {
-                    lines.extend(passed.gap.map(|notice| json_line(&Event::Notice(notice))))
-                }
-                Err(error) => result = Err(error),
-            }
-            self.next.lock().insert(index, cursor.next);
+        for data in partitions.fetch(fetch).await? {
+            result = result.and(self.read(data, &mut found, &mut reached).await);
+        }
+        let each = found.kept.into_iter();
+        let lines = each.map(|found| json_line(&Event::Message(found.message)));
+        output.write(lines.collect()).await?;
+        // A cursor must never be ahead of the lines.
+        if !reached.is_empty() {
+            self.next.lock().extend(reached);
+            self.publish_cursor();
         }
         output.progress.lock().omitted += found.omitted;
-        lines.extend(
-            found
-                .messages
-                .into_iter()
-                .map(|message| json_line(&Event::Message(message))),
-        );
-        output.write(lines).await?;
+        output.progress.lock().undecodable += found.undecodable;
         result?;
         output.progress.lock().waiting = None;
         output.console.node.host.clock.sleep(PACE).await;
         Ok(())
     }
-}
 
-/// A partition and its next offset.
-type PartitionPosition = (i32, Offset);
+    async fn read(
+        &self,
+        data: PartitionData,
+        found: &mut Matches,
+        reached: &mut Positions,
+    ) -> Result<()> {
+        let output = &self.reader.output;
+        if let Some(notice) = self.long_transaction(&data) {
+            output.notice(notice).await?;
+        }
+        self.reader.check(&data)?;
+        let index = data.partition_index;
+        let is_useful = !found.is_full() && (data.error_code != 0 || has_records(&data));
+        let Some(next) = self.next.lock().get(&index).copied().filter(|_| is_useful) else {
+            return Ok(());
+        };
+        found.disk_start = self
+            .bounds
+            .get(&index)
+            .map_or(0, |bounds| bounds.disk_start);
+        let mut cursor = Cursor::new(next..Offset::MAX);
+        if let Some(gap) = self.reader.decode(data, &mut cursor, found).await?.gap {
+            output.notice(gap).await?;
+        }
+        reached.insert(index, cursor.next);
+        Ok(())
+    }
+}

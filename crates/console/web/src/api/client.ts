@@ -39,9 +39,10 @@ export async function send<T = void>(method: string, path: string, content?: obj
   }
 }
 
-/** Yields the JSON lines of a response in groups, as they arrive. The first group is empty and marks the headers. */
-export async function* lines<T>(path: string, signal: AbortSignal): AsyncGenerator<T[]> {
-  const response = await request(path, { signal });
+/** Yields the lines of a scan in groups, as they arrive. The first group is empty and marks the headers. */
+export async function* lines(path: string, signal: AbortSignal, keyFile?: Blob): AsyncGenerator<string[]> {
+  const upload = keyFile && { method: "POST", headers: { "Content-Type": "application/octet-stream" }, body: keyFile };
+  const response = await request(path, { signal, ...upload });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   yield [];
   let rest = "";
@@ -50,7 +51,7 @@ export async function* lines<T>(path: string, signal: AbortSignal): AsyncGenerat
     if (done) return;
     const parts = (rest + value).split("\n");
     rest = parts.pop() ?? "";
-    yield parts.filter(Boolean).map((line) => JSON.parse(line) as T);
+    yield parts.filter(Boolean);
   }
 }
 

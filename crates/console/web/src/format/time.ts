@@ -32,3 +32,14 @@ export function duration(ms: Maybe): string {
   const scaled = ms / size;
   return `${scaled < 10 ? Number(scaled.toFixed(1)) : count(scaled)} ${unit}`;
 }
+
+/** Returns the next day's date if the text is a valid date without a time. */
+export function dayAfter(text: string): string | undefined {
+  const parts = /^(?:[se]?@)?(\d{4})[-/](\d\d?)[-/](\d\d?) *(?:UTC|GMT)?$/i.exec(text);
+  if (!parts) return undefined;
+  const [year, month, day] = [Number(parts[1]), Number(parts[2]) - 1, Number(parts[3])];
+  const date = new Date(Date.UTC(year, month, day));
+  const next = date.getTime() + DAY_MS;
+  if (date.getUTCMonth() !== month || !isDate(next)) return undefined;
+  return time(next, "day", "");
+}

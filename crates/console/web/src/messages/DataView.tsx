@@ -6,6 +6,7 @@ import { Button, Copy, Segments } from "../ui/controls";
 import { Card } from "../ui/panels";
 import { Text } from "../ui/Text";
 import { decode, hexDump } from "./bytes";
+import { save } from "./files";
 import { jsonTokens, pieces, type Token, tokenPages } from "./json";
 
 const PART_LENGTH = 16_384;
@@ -35,7 +36,7 @@ function Content({ title, data, file }: { title: string; data: Data; file: strin
       actions={
         <>
           {isWhole && readable != null && <Copy text={readable} />}
-          <Button kind="quiet" icon="download" onClick={() => save(raw, isWhole ? file : `${file}.incomplete`)}>
+          <Button kind="quiet" icon="download" onClick={() => save([raw], isWhole ? file : `${file}.incomplete`)}>
             {isWhole ? "Save" : "Save this part"}
           </Button>
           <Segments
@@ -80,10 +81,4 @@ function Content({ title, data, file }: { title: string; data: Data; file: strin
       )}
     </Card>
   );
-}
-
-function save(content: Uint8Array<ArrayBuffer>, name: string) {
-  const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 10_000);
 }

@@ -4,8 +4,8 @@ import { API, topicPath } from "../api/client";
 import type { Header, Message } from "../api/schema";
 import { useResource } from "../api/useResource";
 import { time } from "../format/time";
-import { setQuery, withQuery } from "../state/route";
-import { Button } from "../ui/controls";
+import { setQuery, topicLink, withQuery } from "../state/route";
+import { Button, Copy } from "../ui/controls";
 import { Dialog } from "../ui/Dialog";
 import { Loaded } from "../ui/Loaded";
 import { Card, Note } from "../ui/panels";
@@ -29,6 +29,7 @@ export function MessageDrawer({ topic, id, listed }: { topic: string; id: string
     to: Number(offset) + 1,
     uncommitted: true,
   });
+  const link = new URL(topicLink(topic, "messages", { message: id }), location.href).href;
   if (isResending) return <Resend letter={path} onClose={close} />;
   return (
     <Dialog kind="drawer" title={`Partition ${partition}, offset ${offset}`} onClose={close}>
@@ -39,6 +40,10 @@ export function MessageDrawer({ topic, id, listed }: { topic: string; id: string
               <p class="spread">
                 <span>{time(message.timestamp, "ms")}</span>
                 <MessageTier message={message} />
+              </p>
+              <p class="spread">
+                <a href={link}>Link to this message</a>
+                <Copy text={link} label="Copy link" />
               </p>
               {isDeadLetter(message) && (
                 <p class="spread">

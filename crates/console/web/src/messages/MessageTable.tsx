@@ -1,14 +1,17 @@
 // The rows of a scan, each with the start of its key and value.
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { Data, Message } from "../api/schema";
 import { bytes } from "../format/numbers";
 import { time } from "../format/time";
 import { Swatch } from "../history/tiers";
 import { setQuery } from "../state/route";
 import { Badge } from "../ui/panels";
-import { type Column, Table } from "../ui/Table";
+import { type Column, Pager, Table } from "../ui/Table";
 import { Text } from "../ui/Text";
 import { decode, hex } from "./bytes";
+
+const SCAN_ROWS = 500;
+const TAIL_ROWS = 200;
 
 export const messageId = ({ partition, offset }: Message) => `${partition}-${offset}`;
 
@@ -34,9 +37,24 @@ const COLUMNS: Column<Message>[] = [
   { title: "Read from", cell: (each) => <MessageTier message={each} /> },
 ];
 
-export function MessageTable({ messages }: { messages: Message[] }) {
+export function MessageTable({ messages, isLive }: { messages: Message[]; isLive: boolean }) {
+  const total = messages.length;
+  const page_size = isLive ? TAIL_ROWS : SCAN_ROWS;
+  // New messages bring their page into view.
+  const [chosen, choose] = useState<{ page: number; total: number }>();
+  const newest = isLive ? 1 : Math.ceil(total / page_size);
+  const page = chosen?.total === total ? chosen.page : newest;
   // Progress arrives five times a second, and must not redraw the rows.
-  return useMemo(() => <Table label="Messages" columns={COLUMNS} rows={messages} rowKey={messageId} />, [messages]);
+  const table = useMemo(() => {
+    const rows = messages.slice((page - 1) * page_size, page * page_size);
+    return <Table label="Messages" columns={COLUMNS} rows={rows} rowKey={messageId} />;
+  }, [messages, page, page_size]);
+  return (
+    <>
+      {table}
+      <Pager paging={{ page, page_size, total }} onPage={(next) => choose({ page: next, total })} />
+    </>
+  );
 }
 
 export function MessageTier({ message }: { message: Message }) {

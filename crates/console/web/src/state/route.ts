@@ -1,7 +1,7 @@
 // The screen and its state, both in the URL's fragment.
 import { Store, useStore } from "./store";
 
-export type Query = Record<string, string | number | boolean | null | undefined>;
+export type Query = Record<string, string | string[] | number | boolean | null | undefined>;
 
 const route = new Store(parse());
 addEventListener("hashchange", () => route.set(parse()));
@@ -22,10 +22,11 @@ export function setQuery(changes: Query) {
   route.set(parse());
 }
 
-/** Leaves out empty and false parameters. */
+/** Leaves out empty and false parameters, and repeats those with a list. */
 export function withQuery(path: string, query: Query): string {
   const given = Object.entries(query).filter(([, value]) => value || value === 0);
-  const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  const pairs = given.flatMap(([name, value]) => [value].flat().map((each) => [name, String(each)]));
+  const text = new URLSearchParams(pairs).toString();
   return text ? `${path}${path.includes("?") ? "&" : "?"}${text}` : path;
 }
 

@@ -145,7 +145,7 @@ export function Check({ label, value, onValue }: Control<boolean>) {
 }
 
 /** Browsers offer the clipboard only over HTTPS and on loopback. */
-export function Copy({ text }: { text: string }) {
+export function Copy({ text, label = "Copy" }: { text: string; label?: string }) {
   const [outcome, setOutcome] = useState("");
   if (!isSecureContext) return null;
   const show = (result: string) => {
@@ -159,7 +159,7 @@ export function Copy({ text }: { text: string }) {
     );
   return (
     <Button kind="quiet" icon="copy" onClick={copy}>
-      {outcome || "Copy"}
+      {outcome || label}
     </Button>
   );
 }
