@@ -7,6 +7,7 @@
 //! - manifests: `manifest/<number>`
 //! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
 //! - layers of the producers' state: `producers/<uuid>`
+//! - runs of the index: `runs/<leader epoch>-<uuid>`
 //! - table files before their publication: `staged/<leader epoch>-<id>`
 //! - `contested`, an empty object, if two clusters have written to the chain
 //!
@@ -63,7 +64,7 @@ pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
 /// The kind of an object. A bucket copy handles the kinds in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ObjectKind {
-    /// A segment object, a sealed list or an object of a table. Manifests reference these.
+    /// A segment object, a sealed list, a run or an object of a table. Manifests reference these.
     Data,
     /// A manifest, or a cut of the recovery catalogue.
     Manifest,

@@ -25,6 +25,7 @@ mod partition;
 mod prices;
 mod producers;
 mod read;
+mod runs;
 mod segment_object;
 mod shared;
 mod source;
@@ -56,7 +57,9 @@ pub use key::names::SegmentName;
 pub use key::{PartitionKeys, RECOVERY_PREFIX};
 pub use last_run::LastRun;
 pub use leadership::Leadership;
+pub use manifest::chain::RecordsVersion;
 pub use manifest::removal::Removal;
+pub use manifest::runs::RunFields;
 pub use manifest::{
     Encoding, Manifest, ManifestView, PendingDelete, SealedPointer, SegmentEntry, Superseded,
 };
@@ -65,8 +68,9 @@ pub use partition::id::RemotePartitionId;
 
 pub use partition::{
     ChainObject, Compactor, Deleter, FirstReads, MergeLimits, Merger, PartitionChain, PreparedRead,
-    ProducerStore, RemoteLogReader, RemotePartition, RemoteTable, Repairer, Replacer, Retention,
-    Scrubber, Staged, StorageClassMover, SweepListing, Sweeper, Uploader, Waiting,
+    ProducerStore, RangeDownload, RemoteLogReader, RemotePartition, RemoteRuns, RemoteTable,
+    Repairer, Replacer, Retention, RunInfo, Scrubber, Staged, StorageClassMover, SweepListing,
+    Sweeper, Uploader, Waiting,
 };
 pub use prices::{ParsePricesError, PriceOrigin, Prices};
 pub use read::chunk_cache::trim_disk_cache;
@@ -74,6 +78,10 @@ pub use read::cold_fetch::{ColdConnection, ColdFetch};
 pub use read::collector::RemoteRead;
 pub use read::cutoff::Cutoff;
 pub use read::expected::ExpectedRead;
+pub use runs::builder::RunBuilder;
+pub use runs::candidates::Candidates;
+pub use runs::plan::RunLimits;
+pub use runs::terms::TermGroups;
 pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};
 pub use strandline_log::TimestampedOffset;
 pub use survey::{Survey, SurveyedPartition};

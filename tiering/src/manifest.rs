@@ -9,10 +9,13 @@ mod codec;
 mod entry;
 pub(crate) mod parts;
 pub(crate) mod removal;
+pub(crate) mod runs;
 mod sealed;
 mod summary;
 mod view;
 mod windows;
+
+use std::ops::Range;
 
 #[cfg(test)]
 pub(crate) use codec::tests as tests_support;
@@ -104,6 +107,24 @@ impl Manifest {
     pub fn log_bytes(&self) -> u64 {
         let sealed = self.sealed.iter().map(|list| list.log_bytes);
         let inline = self.inline.iter().map(|entry| entry.log_bytes);
+        sealed.chain(inline).fold(0, u64::saturating_add)
+    }
+
+    /// Estimates the size of the batches with these offsets. Assumes that those of a segment, or of a
+    /// sealed list, have one size.
+    pub(crate) fn estimate_bytes(&self, offsets: &Range<Offset>) -> u64 {
+        let share = |base: Offset, last: Offset, bytes: u64| {
+            let within = offsets
+                .end
+                .min(last + 1)
+                .saturating_sub(offsets.start.max(base));
+            (bytes as f64 * within.max(0) as f64 / (last + 1 - base) as f64) as u64
+        };
+        let sealed = self.sealed.iter();
+        let sealed = sealed.map(|list| share(list.base_offset, list.last_offset, list.log_bytes));
+        let inline = self.inline.iter();
+        let inline =
+            inline.map(|entry| share(entry.base_offset, entry.last_offset, entry.log_bytes));
         sealed.chain(inline).fold(0, u64::saturating_add)
     }
 

@@ -3,6 +3,7 @@
 mod chain;
 mod compactor;
 mod deleter;
+mod download;
 mod first_reads;
 pub(crate) mod id;
 mod local_copy;
@@ -13,6 +14,7 @@ mod reader;
 mod repairer;
 mod replacer;
 mod retention;
+mod runs;
 mod scrubber;
 mod shallow_copy;
 mod storage_class;
@@ -36,6 +38,7 @@ use crate::shared::Shared;
 pub use chain::PartitionChain;
 pub use compactor::Compactor;
 pub use deleter::Deleter;
+pub use download::RangeDownload;
 pub use first_reads::{FirstReads, Waiting};
 use id::RemotePartitionId;
 use locks::PartitionLocks;
@@ -45,6 +48,7 @@ pub use reader::{PreparedRead, RemoteLogReader};
 pub use repairer::Repairer;
 pub use replacer::{Replacer, Staged};
 pub use retention::Retention;
+pub use runs::{RemoteRuns, RunInfo};
 pub use scrubber::{ChainObject, Scrubber};
 use shallow_copy::CopySide;
 pub use storage_class::StorageClassMover;
@@ -63,6 +67,7 @@ pub struct RemotePartition {
     retention: Arc<Retention>,
     producers: Arc<ProducerStore>,
     table: Arc<RemoteTable>,
+    runs: Arc<RemoteRuns>,
     merger: Merger,
     replacer: Arc<Replacer>,
     compactor: Compactor,
@@ -110,10 +115,12 @@ impl RemotePartition {
             copier.clone(),
             uploader.clone(),
         ));
+        let runs = Arc::new(RemoteRuns::new(shared, chain.clone(), locks.clone()));
         let sweeper = Arc::new(Sweeper::new(
             chain.clone(),
             locks.clone(),
             compacted.clone(),
+            runs.clone(),
         ));
         Ok(Arc::new(Self {
             reader: RemoteLogReader::new(chain.clone(), shared.fetcher.clone(), readers),
@@ -134,6 +141,7 @@ impl RemotePartition {
             retention,
             producers,
             table,
+            runs,
             replacer,
             sweeper,
         }))
@@ -188,6 +196,11 @@ impl RemotePartition {
     /// Returns the partition's share of its topic's table.
     pub fn table(&self) -> &RemoteTable {
         &self.table
+    }
+
+    /// Returns the stored part of the partition's index.
+    pub fn runs(&self) -> &RemoteRuns {
+        &self.runs
     }
 
     /// Returns the part that merges small segments.

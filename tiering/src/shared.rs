@@ -17,6 +17,7 @@ use crate::metrics::TieringMetrics;
 use crate::partition::id::RemotePartitionId;
 use crate::read::fetcher::Fetcher;
 use crate::read::read_ahead::ReadAhead;
+use crate::runs::lookups::Lookups;
 use crate::segment_object::WriterOptions;
 use crate::upload::{SegmentCopier, Transfers};
 
@@ -36,6 +37,9 @@ pub(crate) struct Shared {
     pub(crate) max_pending_deletes: usize,
     /// Limits the partitions that change storage classes at once, so that uploads keep their turns.
     pub(crate) class_changes: Arc<Semaphore>,
+    pub(crate) lookups: Arc<Lookups>,
+    /// Limits the runs that are written at once.
+    pub(crate) run_merges: Arc<Semaphore>,
     pub(crate) cluster_id: String,
     pub(crate) node_id: BrokerId,
     pub(crate) writer_id: Uuid,

@@ -11,6 +11,7 @@ use strandline_types::Offset;
 use crate::chain_copy::ChainCopy;
 use crate::manifest::{Manifest, decode_sealed};
 use crate::producers::layer::Layer;
+use crate::runs::object::{RunLayout, STORED_PAGE_BYTES};
 use crate::segment_object::SegmentTail;
 use crate::segment_object::footer::{Footer, TRAILER_BYTES};
 use crate::wire::append_checksum;
@@ -125,6 +126,26 @@ pub fn read_producer_layer(data: &[u8]) -> Option<()> {
         .concat()
         .into();
     Layer::flatten(&[layer]).map(drop)
+}
+
+/// Decodes the entries of a run. The input is a uint16 length, a manifest of that length, and the object of
+/// its first run. Panics if accepted entries are out of order, or name a slice that the run lacks.
+pub fn read_run(data: &[u8]) -> Option<()> {
+    let (length, rest) = data.split_first_chunk()?;
+    let (manifest, object) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+    let manifest = Manifest::decode("", &with_checksum(manifest)).ok()?;
+    let run = manifest.runs().into_iter().next()?;
+    let layout = RunLayout::new(manifest.topic_id, manifest.partition, &run);
+    let range = layout.hashes.bytes_of(&(0..layout.hashes.pages()));
+    let pages = object.get(range.start as usize..range.end as usize)?;
+    let _ = layout.split(range.start, &Bytes::copy_from_slice(pages));
+    let mut entries = Vec::new();
+    for stored in pages.chunks(STORED_PAGE_BYTES as usize) {
+        let (page, _) = stored.split_last_chunk::<4>()?;
+        layout.coding.decode(page, &mut entries).ok()?;
+    }
+    assert!(entries.is_sorted() && entries.iter().all(|entry| entry.slice() < run.slices));
+    Some(())
 }
 
 /// Decodes the saved copy of a chain.

@@ -28,6 +28,7 @@ use crate::read::fetcher::{Fetcher, PREFETCH_REQUESTS};
 use crate::read::index_cache::IndexCache;
 use crate::read::memory::ReadMemory;
 use crate::read::read_ahead::ReadAhead;
+use crate::runs::lookups::Lookups;
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 use crate::shared::Shared;
 use crate::upload::Transfers;
@@ -104,6 +105,8 @@ pub struct RemoteTierOptions {
 
 /// Maximum number of partitions that change storage classes at once.
 const CLASS_CHANGES: usize = 2;
+/// Maximum number of runs that are written at once. With two, a large merge does not delay all small runs.
+const RUN_MERGES: usize = 2;
 
 impl RemoteTierOptions {
     /// Creates options with default values.
@@ -250,6 +253,8 @@ impl RemoteTier {
             },
             max_pending_deletes: options.max_pending_deletes,
             class_changes: Arc::new(Semaphore::new(CLASS_CHANGES)),
+            lookups: Arc::new(Lookups::new(options.downloads)),
+            run_merges: Arc::new(Semaphore::new(RUN_MERGES)),
             cluster_id: options.cluster_id,
             node_id: options.node_id,
             writer_id: random_uuid(),

@@ -64,6 +64,12 @@ impl Indexer {
         indexer
     }
 
+    /// Returns the indexer that has built a run, or `None` if this release does not know its version or its fields.
+    pub fn of_run(terms_version: u8, text: &str) -> Option<Self> {
+        let fields = IndexField::parse_list(text).ok()?;
+        (terms_version == TERMS_VERSION).then(|| Self::new(&fields))
+    }
+
     /// Returns the parts whose texts [`Indexer::terms`] needs, if they name a schema.
     pub fn decoded_parts(&self) -> &'static [Part] {
         self.paths.parts()

@@ -10,12 +10,13 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 16] = [
+const TARGETS: [&str; 17] = [
     "batch",
     "controller_message",
     "fetched",
     "frame",
     "group",
+    "index_run",
     "manifest",
     "parcel",
     "peer_server",

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_bucket::Bucket;
 use strandline_records::Batch;
+use strandline_types::Offset;
 
 use crate::compaction::prefetch::Prefetch;
 use crate::error::{TieringError, retry_corrupt};
@@ -24,7 +25,8 @@ pub(crate) struct Download<'a> {
     bucket: &'a Bucket,
     segment: SegmentRef,
     pub(crate) tail: SegmentTail,
-    position: u64,
+    /// The positions of the batches that are left. Both are between batches at first.
+    left: Range<u64>,
     splitter: BatchSplitter,
 }
 
@@ -71,9 +73,16 @@ impl<'a> Download<'a> {
             bucket,
             segment,
             tail,
-            position: 0,
+            left: 0..entry.log_bytes,
             splitter: BatchSplitter::default(),
         })
+    }
+
+    /// Skips most of the batches outside `offsets`. Call it before the first read.
+    pub(crate) fn within(mut self, offsets: &Range<Offset>) -> Self {
+        let start = self.tail.position_for_offset(offsets.start);
+        self.left = start..self.tail.end_for_offset(offsets.end);
+        self
     }
 
     /// Returns the next batches, or `None` at the end.
@@ -86,14 +95,19 @@ impl<'a> Download<'a> {
         prefetch: &mut Prefetch,
     ) -> Result<Option<Vec<Batch>>, TieringError> {
         let entry = &self.segment.entry;
-        let Range { start, end } = run_from(entry, self.position);
-        if start >= end {
+        if self.left.is_empty() {
             return Ok(None);
         }
+        // Only whole blocks have checksums.
+        let block_bytes = u64::from(entry.block_bytes.max(1));
+        let Range { start, end } = run_from(entry, self.left.start / block_bytes * block_bytes);
+        let end = end.min(self.left.end.next_multiple_of(block_bytes));
         let verify = |bytes: Bytes| self.tail.verify(start, &bytes).map(|()| bytes);
         let bytes = read(self.bucket, prefetch, &self.segment, start..end, verify).await?;
-        self.position = end;
-        let batches = self.splitter.push(&bytes, entry.log_bytes - end);
+        let end = end.min(self.left.end);
+        let wanted = &bytes[(self.left.start - start) as usize..(end - start) as usize];
+        self.left.start = end;
+        let batches = self.splitter.push(wanted, self.left.end - end);
         batches
             .map(Some)
             .map_err(|error| TieringError::corrupt(&self.segment.key, error.to_string()))

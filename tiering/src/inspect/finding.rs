@@ -45,6 +45,8 @@ pub enum FindingKind {
     Orphan,
     /// The manifest records that offsets are lost.
     Gap,
+    /// A run of the index is missing or corrupt. No record and no result of a search depends on it.
+    DamagedRun,
     /// No manifest references an object, but its upload or deletion may be in progress.
     Recent,
     /// A cluster has no bucket id, or shares the bucket with another cluster.
@@ -63,6 +65,7 @@ impl FindingKind {
         !matches!(
             self,
             Self::Gap
+                | Self::DamagedRun
                 | Self::Recent
                 | Self::Cluster
                 | Self::Borrowed
@@ -83,6 +86,7 @@ impl FindingKind {
             Self::Foreign => "foreign",
             Self::Orphan => "orphan",
             Self::Gap => "gap",
+            Self::DamagedRun => "damaged_run",
             Self::Recent => "recent",
             Self::Cluster => "cluster",
             Self::Borrowed => "borrowed",

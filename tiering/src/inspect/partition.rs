@@ -1,4 +1,4 @@
-//! Verifies one partition: its manifests, sealed lists and segment objects.
+//! Verifies one partition: its manifests, sealed lists, segment objects and runs. Rules: SE-14.
 //!
 //! **Consistency**: the order of the reads prevents false alarms while a leader changes the partition.
 //!
@@ -10,6 +10,7 @@
 //!    it drops the pending delete.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::{StreamExt, stream};
@@ -25,6 +26,7 @@ use crate::key::PartitionKeys;
 use crate::manifest::Manifest;
 use crate::producers::layer::Layer;
 use crate::read::segment::SegmentRef;
+use crate::runs::reader::StoredRun;
 use crate::table::TABLE_TAG;
 use crate::violation::Violation;
 
@@ -47,6 +49,8 @@ pub(super) struct Checked {
     pub(super) has_objects: bool,
     pub(super) is_deleted: bool,
     pub(super) has_table: bool,
+    /// The number of runs that passed their checks.
+    pub(super) runs: u64,
     pub(super) findings: Vec<Finding>,
     /// `<topic>-<index>`, from any readable manifest.
     pub(super) name: Option<String>,
@@ -55,7 +59,7 @@ pub(super) struct Checked {
 /// The verification of one partition.
 #[derive(Debug)]
 pub(super) struct PartitionCheck<'a> {
-    pub(super) bucket: &'a Bucket,
+    pub(super) bucket: &'a Arc<Bucket>,
     pub(super) keys: &'a PartitionKeys,
     pub(super) segments: &'a SegmentChecker<'a>,
     pub(super) progress: &'a VerifyProgress,
@@ -88,6 +92,7 @@ impl PartitionCheck<'_> {
         let mut missing = Vec::new();
         if let Some(snapshot) = &snapshot {
             missing = self.check_segments(snapshot, listed).await?;
+            missing.extend(self.check_runs(&snapshot.manifest).await?);
         }
         let all = Unreferenced {
             keys,
@@ -197,6 +202,33 @@ impl PartitionCheck<'_> {
             }
         }
         Ok(missing)
+    }
+
+    /// Checks all runs. Returns the findings, which count only if the run is still listed afterwards.
+    async fn check_runs(&mut self, manifest: &Manifest) -> Result<Vec<Finding>, InspectError> {
+        let mut findings = Vec::new();
+        for run in manifest.runs() {
+            let offsets = run.offsets.clone();
+            let stored = StoredRun::new(
+                self.bucket,
+                self.keys,
+                manifest.topic_id,
+                manifest.partition,
+                run,
+            );
+            let key = stored.key.clone();
+            let Err(error) = stored.verify().await else {
+                self.result.runs += 1;
+                continue;
+            };
+            let mut finding = Finding::from_error(&key, error)?.at(offsets.start, offsets.end - 1);
+            if matches!(finding.kind, FindingKind::Missing | FindingKind::Corrupt) {
+                finding.kind = FindingKind::DamagedRun;
+                finding.detail += ". No record is lost, and searches still find them all";
+            }
+            findings.push(finding);
+        }
+        Ok(findings)
     }
 
     /// Reports the lost objects, the gaps and the unreadable lists of the final snapshot.

@@ -72,7 +72,7 @@ impl Snapshot {
         }
     }
 
-    /// Returns the relative names of the log's segment objects, sealed lists and producer objects.
+    /// Returns the relative names of the log's segment objects, sealed lists, producer objects and runs.
     pub(super) fn live_names(&self) -> HashSet<String> {
         let stored = self.segments.iter().filter(|entry| !entry.is_gap());
         let lists = self
@@ -83,6 +83,7 @@ impl Snapshot {
         stored
             .map(|entry| entry.name().relative())
             .chain(lists)
+            .chain(self.manifest.runs().iter().map(|run| run.relative()))
             .chain(
                 self.manifest
                     .producer_parts()

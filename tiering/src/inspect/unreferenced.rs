@@ -10,6 +10,7 @@ use super::snapshot::{PARALLEL_READS, Snapshot};
 use crate::key::names::SegmentName;
 use crate::key::{self, PartitionKeys};
 use crate::manifest::parts::ProducerPart;
+use crate::manifest::runs::RunEntry;
 use crate::table::{TableFile, TableState, staged_epoch};
 
 /// A partition's objects, and a snapshot that was read after they were listed.
@@ -37,6 +38,7 @@ impl Unreferenced<'_> {
             } else if base_offset.is_none()
                 && !key::is_sealed_list(self.name(object))
                 && !ProducerPart::is_name(self.name(object))
+                && RunEntry::epoch_in_name(self.name(object)).is_none()
                 && staged_epoch(self.name(object)).is_none()
             {
                 let detail = "Strandline does not write objects with such a name";

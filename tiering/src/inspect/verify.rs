@@ -38,6 +38,8 @@ pub struct VerifyReport {
     pub bytes: u64,
     /// Number of files of tables that passed their checks.
     pub table_files: u64,
+    /// Number of runs of indexes that passed their checks.
+    pub runs: u64,
     /// The problems and notes.
     #[serde(flatten)]
     pub findings: Findings,
@@ -121,6 +123,7 @@ fn attribute_to_copy(finding: &mut Finding, copy_id: &str) {
 impl VerifyReport {
     fn add(&mut self, cluster_id: String, checked: Checked) {
         let is_copy = self.copies.contains(&cluster_id);
+        self.runs += checked.runs;
         if checked.has_objects {
             self.clusters.insert(cluster_id.clone());
             self.partitions += u64::from(!checked.is_deleted);

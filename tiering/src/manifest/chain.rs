@@ -20,7 +20,7 @@ mod sealing;
 mod splice;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -55,12 +55,24 @@ pub(crate) struct ChainOptions {
 /// The result of an edit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Write the edited manifest.
+    /// Write the edited manifest. If it has replaced segments, their runs are dropped (SE-11).
     Write,
+    /// Write the edited manifest, whose new segments have no record that the replaced ones lacked.
+    Rewrite,
     /// Write the edited manifest, which may lack the oldest records for this reason.
     Remove(Removal),
     /// Nothing changed, write nothing.
     Keep,
+}
+
+/// Identifies the records below a chain's end. Uploads, merges, compaction and retention keep it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RecordsVersion(u64);
+
+/// No two chains of a process share a version, so one cannot outlive the reopening of its partition.
+fn new_records_version() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
 struct Head {
@@ -82,6 +94,7 @@ pub(crate) struct Chain {
     leadership: Leadership,
     /// Whether this process has written a manifest.
     has_written: AtomicBool,
+    records_version: AtomicU64,
     head: Mutex<Head>,
     published: ArcSwap<Manifest>,
 }
@@ -113,6 +126,7 @@ impl Chain {
             options,
             leadership,
             has_written: AtomicBool::new(false),
+            records_version: AtomicU64::new(new_records_version()),
             head: Mutex::new(Head {
                 manifest: Arc::clone(&empty),
                 certain: false,
@@ -152,6 +166,10 @@ impl Chain {
     /// Returns the newest known manifest.
     pub(crate) fn manifest(&self) -> Arc<Manifest> {
         self.published.load_full()
+    }
+
+    pub(crate) fn records_version(&self) -> RecordsVersion {
+        RecordsVersion(self.records_version.load(Ordering::Acquire))
     }
 
     /// Returns `true` if this process has changed the chain.
@@ -213,14 +231,21 @@ impl Chain {
                 continue;
             }
             let mut next = Manifest::clone(&head.manifest);
-            let removal = match (edit(&mut next)?, removal::removed(&head.manifest, &next)) {
+            let verdict = edit(&mut next)?;
+            let removal = match (verdict, removal::removed(&head.manifest, &next)) {
                 (Verdict::Keep, _) => return Ok(Arc::clone(&head.manifest)),
-                (Verdict::Write, Some(offsets)) => {
+                (Verdict::Write | Verdict::Rewrite, Some(offsets)) => {
                     return Err(Violation::RemovedWithoutReason(offsets.end).into());
                 }
-                (Verdict::Write, None) => None,
+                (Verdict::Write | Verdict::Rewrite, None) => None,
                 (Verdict::Remove(reason), offsets) => Some(reason).zip(offsets),
             };
+            let replaced = match verdict {
+                Verdict::Rewrite => Vec::new(),
+                _ => head.manifest.replaced_in(&next),
+            };
+            let due_ms = now_ms.saturating_add(self.options.delete_grace_ms);
+            next.settle_runs(&head.manifest, &replaced, due_ms);
             self.seal_old_segments(&mut next, now_ms).await?;
             self.prune(&mut next, now_ms).await;
             next.number = head.manifest.number + 1;
@@ -236,7 +261,10 @@ impl Chain {
             }
             invariants::check(&next)?;
             invariants::check_successor(&head.manifest, &next)?;
-            if self.write(&mut head, Arc::new(next)).await? {
+            if self
+                .write(&mut head, Arc::new(next), !replaced.is_empty())
+                .await?
+            {
                 if let Some((reason, offsets)) = removal {
                     reason.log(&self.identity.topic, self.identity.partition, offsets);
                 }
@@ -246,7 +274,12 @@ impl Chain {
     }
 
     /// Returns `true` if `next` is now the newest manifest, or `false` if another writer won.
-    async fn write(&self, head: &mut Head, next: Arc<Manifest>) -> Result<bool, TieringError> {
+    async fn write(
+        &self,
+        head: &mut Head,
+        next: Arc<Manifest>,
+        has_other_records: bool,
+    ) -> Result<bool, TieringError> {
         let key = self.keys.manifest(next.number);
         // If this write is cancelled or fails halfway, the next write must reload the chain first.
         head.certain = false;
@@ -260,7 +293,7 @@ impl Chain {
         let is_ours = !matches!(put, PutNew::Theirs(_));
         if is_ours && self.newest_from(next.number).await? == Some(next.number) {
             self.has_written.store(true, Ordering::Release);
-            self.publish(head, next);
+            self.publish(head, next, has_other_records);
             return Ok(true);
         }
         self.reload(head).await?;
@@ -283,8 +316,18 @@ impl Chain {
         Ok(false)
     }
 
-    fn publish(&self, head: &mut Head, manifest: Arc<Manifest>) {
+    /// Publishes a manifest from the bucket. Nothing says what has happened to the records since the known one.
+    fn publish_loaded(&self, head: &mut Head, manifest: Arc<Manifest>) {
+        let is_other = manifest != head.manifest;
+        self.publish(head, manifest, is_other);
+    }
+
+    fn publish(&self, head: &mut Head, manifest: Arc<Manifest>, has_other_records: bool) {
         self.published.store(Arc::clone(&manifest));
+        // In this order, a reader that has the new version cannot read the old records.
+        if has_other_records {
+            (self.records_version).store(new_records_version(), Ordering::Release);
+        }
         *head = Head {
             manifest,
             certain: true,

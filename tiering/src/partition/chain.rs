@@ -13,7 +13,7 @@ use crate::cost::Account;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
-use crate::manifest::chain::{Chain, ChainOptions, Verdict};
+use crate::manifest::chain::{Chain, ChainOptions, RecordsVersion, Verdict};
 use crate::manifest::{Manifest, ManifestView, SealedLists, SealedPointer, SegmentEntry};
 use crate::metrics::{TieringMetrics, TopicLabel};
 use crate::shared::Shared;
@@ -177,6 +177,10 @@ impl PartitionChain {
     /// Returns the newest known manifest.
     pub(super) fn manifest(&self) -> Arc<Manifest> {
         self.manifests.manifest()
+    }
+
+    pub(super) fn records_version(&self) -> RecordsVersion {
+        self.manifests.records_version()
     }
 
     pub(super) fn view(&self) -> ManifestView {

@@ -193,5 +193,5 @@ fn replace(
     manifest
         .pending_deletes
         .extend(names.map(|relative| PendingDelete { relative, due_ms }));
-    Ok(Verdict::Write)
+    Ok(Verdict::Rewrite)
 }

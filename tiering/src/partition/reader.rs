@@ -1,5 +1,5 @@
 //! Reads batches from a partition's cold tier, and looks up timestamps and aborted transactions.
-//! Rules: F-4, F-64, F-66.
+//! Rules: F-4, F-64, F-66, SE-17.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use strandline_log::TimestampedOffset;
 use strandline_types::Offset;
 
 use super::chain::PartitionChain;
+use super::download::RangeDownload;
 use crate::error::TieringError;
 use crate::manifest::ManifestView;
 use crate::read::cold_fetch::{ColdConnection, ColdFetch, Owner};
@@ -54,6 +55,15 @@ impl PreparedRead {
         }
         self.read
     }
+}
+
+/// What a read downloads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// Also what its reader probably needs next.
+    Ahead,
+    /// Only the chunks of its offsets.
+    Exact,
 }
 
 /// Serves fetches and offset lookups from a partition's cold tier.
@@ -105,7 +115,9 @@ impl RemoteLogReader {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
         let fetch = ColdFetch::default();
-        let read = self.read_batches(offsets, max_bytes, min_one, &fetch).await;
+        let read = self
+            .read_batches(offsets, max_bytes, min_one, &fetch, Extent::Ahead)
+            .await;
         if read.is_err() {
             metrics.cold_read_errors.inc();
         }
@@ -121,9 +133,47 @@ impl RemoteLogReader {
         min_one: bool,
         fetch: &ColdFetch,
     ) -> Result<Option<PreparedRead>, TieringError> {
+        self.prepare(offsets, max_bytes, min_one, fetch, Extent::Ahead)
+            .await
+    }
+
+    /// Like [`RemoteLogReader::prepare_read`], for a reader that continues elsewhere after `offsets`.
+    /// If they fit into one request, it downloads only their chunks and the indexes of their segments.
+    pub async fn prepare_candidate_read(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+        min_one: bool,
+        fetch: &ColdFetch,
+    ) -> Result<Option<PreparedRead>, TieringError> {
+        let bytes = self.chain.manifest().estimate_bytes(&offsets);
+        let extent = match bytes <= self.fetcher.request_bytes {
+            true => Extent::Exact,
+            false => Extent::Ahead,
+        };
+        self.prepare(offsets, max_bytes, min_one, fetch, extent)
+            .await
+    }
+
+    /// Returns the batches of `offsets` for background work, which must not displace the consumers' chunks.
+    pub fn download(&self, offsets: Range<Offset>) -> RangeDownload<'_> {
+        RangeDownload::new(&self.chain, offsets)
+    }
+
+    async fn prepare(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+        min_one: bool,
+        fetch: &ColdFetch,
+        extent: Extent,
+    ) -> Result<Option<PreparedRead>, TieringError> {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
-        match self.read_batches(offsets, max_bytes, min_one, fetch).await {
+        match self
+            .read_batches(offsets, max_bytes, min_one, fetch, extent)
+            .await
+        {
             Ok(read) => Ok(Some(read)),
             Err(TieringError::Cancelled) if fetch.cutoff.is_triggered() => Ok(None),
             Err(error) => {
@@ -235,6 +285,7 @@ impl RemoteLogReader {
         max_bytes: usize,
         min_one: bool,
         fetch: &ColdFetch,
+        extent: Extent,
     ) -> Result<PreparedRead, TieringError> {
         let offset = offsets.start;
         let view = self.chain.view();
@@ -253,12 +304,16 @@ impl RemoteLogReader {
         while let Some(entry) = next {
             let after = entry.next_offset();
             let segment = fetcher.segment(self.chain.keys(), entry);
+            let end = match extent {
+                Extent::Exact => Some(self.end_position(&segment, &offsets).await?),
+                Extent::Ahead => None,
+            };
             let start = self
                 .start_position(&segment, offset, collector.wanted(), &mut active.stream)
                 .await?;
             if let Some(window) = active
                 .first_window(collector.wanted())
-                .filter(|_| last.is_none())
+                .filter(|_| last.is_none() && extent == Extent::Ahead)
             {
                 let chunks = &mut active.stream.chunks;
                 let mut reader =
@@ -269,6 +324,7 @@ impl RemoteLogReader {
             let stream = &mut active.stream;
             let mut reader =
                 SegmentReader::new(fetcher, &segment, &mut stream.chunks, &fetch.cutoff, start);
+            reader.end = end;
             // Return the batches read so far instead of waiting for the next segment. With many
             // small segments the waits would add up, and a fetch that times out would get nothing
             // (F-60). The read still waits for a sealed list.
@@ -301,6 +357,7 @@ impl RemoteLogReader {
         let read = collector.read;
         debug_assert!(read.end_offset <= end_offset);
         let end = last.map(|(position, segment)| ReadEnd {
+            may_read_ahead: extent == Extent::Ahead,
             at: position_in(segment, position),
             next_offset: read.end_offset,
             bytes: read.size_in_bytes as u64,
@@ -309,6 +366,25 @@ impl RemoteLogReader {
         });
         let active = Some(active);
         Ok(PreparedRead { read, active, end })
+    }
+
+    /// Returns a position in the segment after the batches of `offsets`. If they cover only a part of it, this
+    /// fetches the offset index, so that no read guesses where they start.
+    async fn end_position(
+        &self,
+        segment: &SegmentRef,
+        offsets: &Range<Offset>,
+    ) -> Result<u64, TieringError> {
+        let entry = &segment.entry;
+        let is_whole = offsets.start <= entry.base_offset && entry.last_offset < offsets.end;
+        if is_whole || entry.is_gap() {
+            return Ok(entry.log_bytes);
+        }
+        Ok(self
+            .fetcher
+            .tail(segment)
+            .await?
+            .end_for_offset(offsets.end))
     }
 
     /// Returns the position in the segment from which a read of `offset` scans. It fetches the

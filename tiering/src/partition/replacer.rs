@@ -36,7 +36,7 @@ pub struct Staged {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Replaced<'a> {
     All,
-    /// Neighbours in the chain.
+    /// Neighbours in the chain, by some of their own records.
     These(&'a [SegmentEntry]),
     /// A damaged segment, by the same records.
     Damaged(&'a SegmentEntry),
@@ -200,7 +200,10 @@ impl Replacer {
                     return Ok(Verdict::Keep);
                 }
                 manifest.clone_from(&next);
-                Ok(Verdict::Write)
+                Ok(match old {
+                    Replaced::These(_) => Verdict::Rewrite,
+                    Replaced::All | Replaced::Damaged(_) | Replaced::Suffix(_) => Verdict::Write,
+                })
             })
             .await?;
         Ok(is_current)

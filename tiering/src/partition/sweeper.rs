@@ -1,4 +1,4 @@
-//! Removes a partition's unreferenced objects and unfinished uploads. Rules: T-6, T-13 (see the
+//! Removes a partition's unreferenced objects and unfinished uploads. Rules: SE-13, T-6, T-13 (see the
 //! crate's docs).
 //!
 //! **Consistency**: an unreferenced object may belong to a slow upload. So the sweep only adds its
@@ -18,12 +18,14 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use super::chain::PartitionChain;
 use super::locks::PartitionLocks;
+use super::runs::RemoteRuns;
 use super::uncommitted_offsets::UncommittedOffsets;
 use crate::error::TieringError;
 use crate::key;
 use crate::key::names::SegmentName;
 use crate::manifest::chain::Verdict;
 use crate::manifest::parts::ProducerPart;
+use crate::manifest::runs::RunEntry;
 use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
 use crate::table::staged_epoch;
 
@@ -52,6 +54,8 @@ pub struct Sweeper {
     locks: Arc<PartitionLocks>,
     /// The objects that compaction is about to commit.
     compacted: Arc<UncommittedOffsets>,
+    /// Learns from the listing which runs are lost.
+    runs: Arc<RemoteRuns>,
 }
 
 impl Sweeper {
@@ -59,11 +63,13 @@ impl Sweeper {
         chain: Arc<PartitionChain>,
         locks: Arc<PartitionLocks>,
         compacted: Arc<UncommittedOffsets>,
+        runs: Arc<RemoteRuns>,
     ) -> Self {
         Self {
             chain,
             locks,
             compacted,
+            runs,
         }
     }
 
@@ -111,6 +117,7 @@ impl Sweeper {
         self.schedule_orphans(&listing.objects, Orphans::Redundant, epoch, now_ms)
             .await?;
         self.delete_stale_manifests(&listing.objects).await?;
+        self.runs.check_listing(&listing.objects).await;
         if listing.has_unfinished? {
             // This lists them again, because some may have been in progress.
             self.abort_unfinished(epoch).await?;
@@ -222,6 +229,9 @@ impl Sweeper {
         for part in manifest.producer_parts() {
             unreferenced.remove(part.relative().as_str());
         }
+        for run in manifest.runs() {
+            unreferenced.remove(run.relative().as_str());
+        }
         let is_needed = |name: &str| {
             let base = SegmentName::parse(name).map(|segment| segment.base_offset);
             which == Orphans::Redundant
@@ -282,6 +292,7 @@ impl Sweeper {
     fn may_sweep(&self, name: &str, epoch: LeaderEpoch) -> bool {
         key::is_sealed_list(name)
             || ProducerPart::is_name(name)
+            || RunEntry::epoch_in_name(name).is_some_and(|written_in| written_in <= epoch)
             || SegmentName::parse(name).is_some_and(|segment| {
                 segment.leader_epoch < epoch
                     || segment.leader_epoch == epoch

@@ -154,7 +154,13 @@ async fn sweeper_spares_an_object_of_compaction_until_the_round_ends() {
     let fixture = Fixture::new().await;
     fixture.append(0).await;
     let compacted = Arc::new(UncommittedOffsets::default());
-    let sweeper = Sweeper::new(fixture.chain.clone(), Arc::default(), compacted.clone());
+    let chain = &fixture.chain;
+    let runs = Arc::new(RemoteRuns::new(
+        &fixture.shared,
+        chain.clone(),
+        Arc::default(),
+    ));
+    let sweeper = Sweeper::new(chain.clone(), Arc::default(), compacted.clone(), runs);
     let round = compacted.clear_on_drop();
     compacted.extend(0..1);
     let replacement = fixture.copy(0).await;

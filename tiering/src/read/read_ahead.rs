@@ -257,7 +257,10 @@ impl ActiveRead {
         );
         let is_sequential = stream.reads >= MIN_SEQUENTIAL_READS
             || read.bytes >= LARGE_READ_CHUNKS * fetcher.chunk_bytes;
-        if is_sequential && let Some(window) = all.window(stream, read) {
+        if is_sequential
+            && read.may_read_ahead
+            && let Some(window) = all.window(stream, read)
+        {
             stream.prefetch(fetcher, &self.readers.keys, &read.at, window);
         }
         stream.was_left_out = false;

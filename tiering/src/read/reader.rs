@@ -37,6 +37,8 @@ pub(crate) struct SegmentReader<'a> {
     next_offset: Offset,
     first_position: u64,
     current: Option<Current>,
+    /// The read needs no batch from this position on, and must download no more than it needs.
+    pub(crate) end: Option<u64>,
 }
 
 impl<'a> SegmentReader<'a> {
@@ -56,6 +58,7 @@ impl<'a> SegmentReader<'a> {
             next_offset: segment.entry.base_offset,
             first_position: position,
             current: None,
+            end: None,
         }
     }
 
@@ -114,7 +117,9 @@ impl<'a> SegmentReader<'a> {
         let segment = self.segment;
         let layout = self.segment.layout;
         let share = self.chunks.share(&fetcher.memory);
-        if self.chunks.takes_whole(fetcher, segment, self.position) {
+        let left = self.end.map(|end| end.saturating_sub(self.position));
+        let bytes = left.map_or(bytes, |left| left.min(bytes));
+        if left.is_none() && self.chunks.takes_whole(fetcher, segment, self.position) {
             let all = layout.parts(0, layout.log_bytes);
             self.chunks
                 .try_request(fetcher, segment, &all, Purpose::Read);

@@ -100,6 +100,18 @@ impl SegmentTail {
         last_position(&self.offset_index, |key| key <= relative)
     }
 
+    /// Returns a position after all batches that start below `offset`.
+    pub(crate) fn end_for_offset(&self, offset: Offset) -> u64 {
+        let relative = offset.saturating_sub(self.footer.base_offset).max(0) as u64;
+        let (words, _) = self.offset_index.as_chunks::<8>();
+        let (entries, _) = words.as_chunks::<2>();
+        let below = entries.partition_point(|[key, _]| u64::from_be_bytes(*key) < relative);
+        let next = entries
+            .get(below)
+            .map(|[_, position]| u64::from_be_bytes(*position));
+        next.unwrap_or(u64::MAX).min(self.footer.log_bytes)
+    }
+
     /// Returns a batch position before which all records are older than `timestamp`.
     pub(crate) fn position_for_timestamp(&self, timestamp: i64) -> u64 {
         last_position(&self.time_index, |key| (key as i64) < timestamp)

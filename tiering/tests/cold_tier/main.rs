@@ -31,6 +31,7 @@ mod repair;
 mod replay;
 mod requests;
 mod retention;
+mod runs;
 mod scaled;
 mod shallow_copy;
 mod storage_class;
@@ -69,5 +70,9 @@ fn futures_can_be_spawned(
     assert_send(partition.reader().aborted_transactions(0, 1));
     assert_send(partition.producers().state_at(0));
     assert_send(partition.retention().expire(request, 0, 0));
+    assert_send(partition.reader().download(0..1).next());
+    assert_send(partition.runs().candidates(0..1, |_| None));
+    assert_send(partition.runs().prune(None, 0, 0));
+    assert_send(runs::publish(partition, runs::builder(0..1), 0));
     assert_send(partition.deleter().delete_all(0, 0));
 }

@@ -45,6 +45,10 @@ pub(super) fn report(report: &VerifyReport, elapsed: Duration) -> String {
         let files = count(report.table_files, "file");
         lines.push(format!("Checked {files} of tables."));
     }
+    if report.runs > 0 {
+        let runs = count(report.runs, "run");
+        lines.push(format!("Checked {runs} of indexes."));
+    }
     let counts = report.findings.counts.iter();
     let counts: Vec<_> = counts
         .map(|(kind, n)| format!("{}: {n}", kind.label()))

@@ -47,7 +47,7 @@ impl Chain {
                 if self.put_back(known.as_deref(), None).await? {
                     continue;
                 }
-                self.publish(head, Arc::new(self.identity.empty()));
+                self.publish_loaded(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
             let manifest = match &known {
@@ -75,7 +75,7 @@ impl Chain {
             }
             match hidden {
                 Some(hidden) => self.publish_hidden(head, hidden),
-                None => self.publish(head, manifest),
+                None => self.publish_loaded(head, manifest),
             }
             return Ok(());
         }
@@ -123,7 +123,7 @@ impl Chain {
     fn publish_hidden(&self, head: &mut Head, mut manifest: Manifest) {
         // The head may still need these objects.
         manifest.pending_deletes.clear();
-        self.publish(head, Arc::new(manifest));
+        self.publish_loaded(head, Arc::new(manifest));
         head.certain = false;
         head.is_hidden = true;
     }

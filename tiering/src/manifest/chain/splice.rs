@@ -106,6 +106,8 @@ fn joined(old: &Manifest, new: &Manifest, at: Offset, tail: Vec<SegmentEntry>) -
     };
     next.inline.retain(|entry| entry.base_offset < at);
     next.inline.extend(tail);
+    // SE-11: the tail may have other records.
+    next.set_runs(Vec::new());
     next.epochs.retain(|start| start.start_offset < at);
     let last = next.epochs.last().map(|start| start.epoch);
     next.epochs

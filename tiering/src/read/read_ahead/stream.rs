@@ -66,6 +66,7 @@ pub(crate) struct ReadEnd {
     pub(crate) max_bytes: u64,
     /// The size of the batch that did not fit, or 0.
     pub(crate) next_batch_bytes: u64,
+    pub(crate) may_read_ahead: bool,
 }
 
 impl Stream {

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use strandline_tiering::{EpochStart, ExpireRequest, SegmentEntry, TieringError};
+use strandline_tiering::{
+    EpochStart, ExpireRequest, RunBuilder, RunLimits, SegmentEntry, TieringError,
+};
 use strandline_types::Offset;
 
+use crate::runs::{SLICE_BYTES, fields, term};
 use crate::support::{Leader, Log, MemorySegment, Spec, expire_below, merge_limits};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +27,8 @@ pub(super) enum Operation {
     Delete,
     /// Refreshes the chain and reads the oldest segment.
     Read,
+    /// Publishes a run for the newest offset that has none.
+    Index,
 }
 
 /// The operations of one actor.
@@ -68,7 +73,7 @@ pub(super) fn epoch_at(entry: &SegmentEntry, offset: Offset) -> i32 {
 }
 
 impl Operation {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Upload,
         Self::Merge,
         Self::Expire,
@@ -79,6 +84,7 @@ impl Operation {
         Self::Clear,
         Self::Delete,
         Self::Read,
+        Self::Index,
     ];
 
     pub(super) async fn run(self, leader: &Leader, now_ms: i64) -> Result<(), TieringError> {
@@ -123,8 +129,30 @@ impl Operation {
             Self::Clear => leader.deleter().clear(epoch, now_ms).await,
             Self::Delete => leader.delete_all(now_ms).await,
             Self::Read => read_oldest(leader).await,
+            Self::Index => index_newest(leader, now_ms).await,
         }
     }
+}
+
+/// Returns the term of the record at `offset`, which differs between epochs.
+pub(super) fn term_at(entry: &SegmentEntry, offset: Offset) -> u64 {
+    term(offset * 1000 + i64::from(epoch_at(entry, offset)))
+}
+
+async fn index_newest(leader: &Leader, now_ms: i64) -> Result<(), TieringError> {
+    let runs = leader.runs();
+    let version = runs.records_version();
+    let view = leader.view();
+    let Some(offset) = runs.missing(&fields()).pop().and_then(Iterator::last) else {
+        return Ok(());
+    };
+    let entry = view.segment_for_offset(offset).await?.unwrap();
+    let mut builder = RunBuilder::new(fields(), offset);
+    builder.add(term_at(&entry, offset));
+    builder.advance(offset + 1, SLICE_BYTES, -1);
+    let epoch = leader.leadership.epoch().unwrap();
+    runs.publish(builder, version, RunLimits::default(), epoch, now_ms)
+        .await
 }
 
 async fn read_oldest(leader: &Leader) -> Result<(), TieringError> {

@@ -1,13 +1,15 @@
 //! Checks the invariants of the bucket protocol. The crate's README lists them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_bucket::Bucket;
 use strandline_tiering::{Manifest, PartitionKeys, SegmentEntry, SegmentName};
 use strandline_types::Offset;
 
-use super::actor::epoch_at;
+use super::actor::{epoch_at, term_at};
+use crate::runs::find;
 use crate::support::{Leader, expire_below, id};
 
 pub(super) struct Checker {
@@ -76,11 +78,33 @@ impl Checker {
             );
             self.segments = segments;
             self.chain.push(after.clone());
+            self.check_runs().await;
         }
         assert!(
             self.referenced().is_subset(&self.stored().await),
             "T-13: a referenced object is missing"
         );
+    }
+
+    /// Checks that no run excludes a record of the log.
+    async fn check_runs(&self) {
+        for run in self.observer.runs().list() {
+            assert!(self.segments.contains_key(&(run.offsets.end - 1)), "SE-13");
+            for (offset, entry) in self.segments.range(run.offsets) {
+                let found = find(
+                    &self.observer,
+                    0..Offset::MAX,
+                    &[vec![term_at(entry, *offset)]],
+                )
+                .await;
+                let has_it =
+                    |ranges: &[Range<Offset>]| ranges.iter().any(|range| range.contains(offset));
+                assert!(
+                    has_it(&found.ranges) && !has_it(&found.unindexed),
+                    "SE-11: a run hides a record"
+                );
+            }
+        }
     }
 
     /// Checks a manifest that an actor believes to be committed.
@@ -124,6 +148,7 @@ impl Checker {
         let objects = self.segments.values().filter(|entry| !entry.is_gap());
         lists
             .chain(objects.map(|entry| entry.name().relative()))
+            .chain(self.observer.runs().list().into_iter().map(|run| run.name))
             .collect()
     }
 

@@ -39,6 +39,7 @@ impl Random {
             Operation::Merge,
             Operation::Expire,
             Operation::Sweep,
+            Operation::Index,
         ];
         match self.below(2) {
             0 => common[self.below(common.len())],
