@@ -57,15 +57,6 @@ impl PreparedRead {
     }
 }
 
-/// What a read downloads.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Extent {
-    /// Also what its reader probably needs next.
-    Ahead,
-    /// Only the chunks of its offsets.
-    Exact,
-}
-
 /// Serves fetches and offset lookups from a partition's cold tier.
 #[derive(Debug)]
 pub struct RemoteLogReader {
@@ -115,9 +106,7 @@ impl RemoteLogReader {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
         let fetch = ColdFetch::default();
-        let read = self
-            .read_batches(offsets, max_bytes, min_one, &fetch, Extent::Ahead)
-            .await;
+        let read = self.read_batches(offsets, max_bytes, min_one, &fetch).await;
         if read.is_err() {
             metrics.cold_read_errors.inc();
         }
@@ -133,47 +122,9 @@ impl RemoteLogReader {
         min_one: bool,
         fetch: &ColdFetch,
     ) -> Result<Option<PreparedRead>, TieringError> {
-        self.prepare(offsets, max_bytes, min_one, fetch, Extent::Ahead)
-            .await
-    }
-
-    /// Like [`RemoteLogReader::prepare_read`], for a reader that continues elsewhere after `offsets`.
-    /// If they fit into one request, it downloads only their chunks and the indexes of their segments.
-    pub async fn prepare_candidate_read(
-        &self,
-        offsets: Range<Offset>,
-        max_bytes: usize,
-        min_one: bool,
-        fetch: &ColdFetch,
-    ) -> Result<Option<PreparedRead>, TieringError> {
-        let bytes = self.chain.manifest().estimate_bytes(&offsets);
-        let extent = match bytes <= self.fetcher.request_bytes {
-            true => Extent::Exact,
-            false => Extent::Ahead,
-        };
-        self.prepare(offsets, max_bytes, min_one, fetch, extent)
-            .await
-    }
-
-    /// Returns the batches of `offsets` for background work, which must not displace the consumers' chunks.
-    pub fn download(&self, offsets: Range<Offset>) -> RangeDownload<'_> {
-        RangeDownload::new(&self.chain, offsets)
-    }
-
-    async fn prepare(
-        &self,
-        offsets: Range<Offset>,
-        max_bytes: usize,
-        min_one: bool,
-        fetch: &ColdFetch,
-        extent: Extent,
-    ) -> Result<Option<PreparedRead>, TieringError> {
         let metrics = &self.fetcher.metrics;
         metrics.cold_reads.inc();
-        match self
-            .read_batches(offsets, max_bytes, min_one, fetch, extent)
-            .await
-        {
+        match self.read_batches(offsets, max_bytes, min_one, fetch).await {
             Ok(read) => Ok(Some(read)),
             Err(TieringError::Cancelled) if fetch.cutoff.is_triggered() => Ok(None),
             Err(error) => {
@@ -181,6 +132,11 @@ impl RemoteLogReader {
                 Err(error)
             }
         }
+    }
+
+    /// Returns the batches of `offsets` for background work, which must not displace the consumers' chunks.
+    pub fn download(&self, offsets: Range<Offset>) -> RangeDownload<'_> {
+        RangeDownload::new(&self.chain, offsets)
     }
 
     /// Estimates what a read of `offsets` would return to this connection. It needs no I/O and no runtime.
@@ -285,12 +241,13 @@ impl RemoteLogReader {
         max_bytes: usize,
         min_one: bool,
         fetch: &ColdFetch,
-        extent: Extent,
     ) -> Result<PreparedRead, TieringError> {
         let offset = offsets.start;
         let view = self.chain.view();
         let end_offset = check_range(&view, offset)?;
         let fetcher = &self.fetcher;
+        let is_exact =
+            fetch.is_search && view.manifest().estimate_bytes(&offsets) <= fetcher.request_bytes;
         let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);
         let mut active = self.readers.begin(offset, fetch);
         let position_in = |segment, position| ReadPosition {
@@ -304,16 +261,16 @@ impl RemoteLogReader {
         while let Some(entry) = next {
             let after = entry.next_offset();
             let segment = fetcher.segment(self.chain.keys(), entry);
-            let end = match extent {
-                Extent::Exact => Some(self.end_position(&segment, &offsets).await?),
-                Extent::Ahead => None,
+            let end = match is_exact {
+                true => Some(self.end_position(&segment, &offsets).await?),
+                false => None,
             };
             let start = self
                 .start_position(&segment, offset, collector.wanted(), &mut active.stream)
                 .await?;
             if let Some(window) = active
                 .first_window(collector.wanted())
-                .filter(|_| last.is_none() && extent == Extent::Ahead)
+                .filter(|_| last.is_none() && !is_exact)
             {
                 let chunks = &mut active.stream.chunks;
                 let mut reader =
@@ -357,7 +314,7 @@ impl RemoteLogReader {
         let read = collector.read;
         debug_assert!(read.end_offset <= end_offset);
         let end = last.map(|(position, segment)| ReadEnd {
-            may_read_ahead: extent == Extent::Ahead,
+            may_read_ahead: !is_exact,
             at: position_in(segment, position),
             next_offset: read.end_offset,
             bytes: read.size_in_bytes as u64,

@@ -25,6 +25,7 @@ pub struct ColdFetch {
     pub cutoff: Cutoff,
     pub(crate) owner: Owner,
     pub(crate) partitions: usize,
+    pub(crate) is_search: bool,
 }
 
 impl ColdFetch {
@@ -34,6 +35,16 @@ impl ColdFetch {
             cutoff: Cutoff::default(),
             owner: Owner::of(connection),
             partitions,
+            is_search: false,
+        }
+    }
+
+    /// Like [`ColdFetch::new`], for reads that continue elsewhere after their offsets. If those fit into one
+    /// request, a read downloads only their chunks and the indexes of their segments (SE-17).
+    pub fn for_search(connection: Option<&ColdConnection>, partitions: usize) -> Self {
+        Self {
+            is_search: true,
+            ..Self::new(connection, partitions)
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a partition as it was at one moment. Rules: F-4, F-9, F-20 … F-23, F-31, F-66.
+//! Reads a partition as it was at one moment. Rules: F-4, F-9, F-20 … F-23, F-31, F-66, SE-10.
 //!
 //! **Consistency**: the offsets of a view never change. Its chain may load newer manifests, but a
 //! read's records and its aborted transactions always come from the same one.
@@ -10,7 +10,8 @@ use std::sync::Arc;
 use strandline_hosting::{Aborted, PartitionError, ReadPlan, ReadRequest, Visible};
 use strandline_log::{EpochEnd, LeaderEpochs};
 use strandline_tiering::{
-    ColdConnection, ColdFetch, ExpectedRead, PreparedRead, RemotePartition, RemoteRead,
+    Candidates, ColdConnection, ColdFetch, ExpectedRead, PreparedRead, RemotePartition, RemoteRead,
+    RunFields, TermGroups,
 };
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
@@ -122,6 +123,30 @@ impl View {
                 ReadPlan::AtEnd
             },
         ))
+    }
+
+    /// Returns `true` if a run can serve a search. `query` gives its terms for the fields of a run.
+    pub fn has_index(&self, query: impl Fn(&RunFields) -> Option<TermGroups>) -> bool {
+        let mut runs = self.chain.iter().flat_map(|chain| chain.runs().list());
+        runs.any(|run| query(&run.fields).is_some())
+    }
+
+    /// Returns the ascending parts of `offsets` that no run excludes. Each run counts by its own fields,
+    /// whatever the topic's setting is in the newest cut.
+    pub async fn candidates(
+        &self,
+        offsets: Range<Offset>,
+        query: impl FnMut(&RunFields) -> Option<TermGroups>,
+    ) -> Vec<Range<Offset>> {
+        let Some(chain) = &self.chain else {
+            return Candidates::all(offsets).ranges;
+        };
+        // The chain may have advanced, but this view still serves the later offsets from the cut.
+        let tail_start = self.extent.tail_start.min(offsets.end).max(offsets.start);
+        let tiered = offsets.start..tail_start;
+        let mut ranges = chain.runs().candidates(tiered, query).await.ranges;
+        ranges.extend(Candidates::all(tail_start..offsets.end).ranges);
+        ranges
     }
 
     /// Estimates what a read of `offsets` would return to this connection.

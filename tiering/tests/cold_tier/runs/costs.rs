@@ -122,14 +122,13 @@ async fn a_candidate_costs_about_its_own_bytes() {
     for offsets in [0..250, 3000..3250, 5900..6150, 11_750..12_000] {
         let reader = lead(&broker(), id(0), 1).await;
         let before = bucket.metrics().bytes(Op::Get);
-        let fetch = ColdFetch::default();
+        let fetch = ColdFetch::for_search(None, 1);
         let mut offset = offsets.start;
         let mut found = Vec::new();
         while offset < offsets.end {
-            let read =
-                reader
-                    .reader()
-                    .prepare_candidate_read(offset..offsets.end, 1 << 20, true, &fetch);
+            let read = reader
+                .reader()
+                .prepare_read(offset..offsets.end, 1 << 20, true, &fetch);
             let read = read.await.unwrap().unwrap().take();
             found.extend(read.parts.concat());
             offset = read.end_offset;
