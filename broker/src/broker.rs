@@ -30,6 +30,7 @@ use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, Transact
 use crate::export::Participant;
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
+use crate::searches::Searches;
 use crate::security::authorization::Authorization;
 use crate::security::exposure::Exposure;
 use crate::security::new_producers::NewProducers;
@@ -81,6 +82,7 @@ pub(crate) struct Broker {
     pub(crate) last_contact: Arc<LastContact>,
     pub(crate) leaving_brokers: LeavingBrokers,
     pub(crate) sessions: FetchSessions,
+    pub(crate) searches: Searches,
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) console_quotas: ConsoleQuotas,
     /// The console and the importer hold the broker.

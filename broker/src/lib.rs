@@ -17,6 +17,7 @@ mod history;
 mod import;
 mod observability;
 mod replication;
+mod searches;
 mod security;
 mod server;
 mod share;

@@ -10,6 +10,7 @@ use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaM
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
+use strandline_node::schema_registry;
 use strandline_replay::Replay;
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
@@ -35,6 +36,7 @@ use crate::export::Participant;
 use crate::observability::health::{Health, Phase};
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
+use crate::searches::Searches;
 use crate::security::exposure::Exposure;
 use crate::security::new_producers::NewProducers;
 use crate::security::quotas::Quotas;
@@ -145,6 +147,7 @@ pub(crate) async fn open(
         last_contact: last_contact(&host),
         zones: Zones::new(config.settings.broker_rack.clone(), registry),
         parcels: open_parcels(&host, registry),
+        searches: Searches::new(schema_registry(&config, &host.clock), registry, &host.clock),
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
         console_quotas: Default::default(),

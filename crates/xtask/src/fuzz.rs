@@ -26,6 +26,7 @@ const TARGETS: [&str; 17] = [
     "schema",
     "sealed_list",
     "segment_object",
+    "selector",
     "table",
     "user_text",
 ];

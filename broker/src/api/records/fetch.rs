@@ -1,5 +1,5 @@
 //! Fetch (1), with sessions, long polling and both tiers. Rules: F-1 … F-11, F-20 … F-26, F-40 …
-//! F-49, F-60 … F-67.
+//! F-49, F-60 … F-67, SE-6.
 
 mod aborted;
 mod budget;
@@ -18,6 +18,7 @@ mod remote;
 mod replayed;
 mod reply;
 mod resolve;
+mod search;
 pub(super) mod single;
 
 use strandline_fetch_session::{PartitionFetch, PartitionKey, ReadView, SessionRequest};
@@ -48,7 +49,9 @@ pub(crate) async fn handle(
     let now_ms = broker.clock.monotonic_ms();
     let follower = follower(context, &request);
     let limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
-    let mut session = session_request(context, &request, &limits, follower.is_ok());
+    let is_search = search::selector(&request).is_some() && matches!(follower, Ok(None));
+    let may_have_session = follower.is_ok() && !is_search;
+    let mut session = session_request(context, &request, &limits, may_have_session);
     let meter = context
         .meter
         .as_deref()
@@ -90,6 +93,9 @@ pub(crate) async fn handle(
         rack: &request.rack_id,
         meter,
     };
+    if is_search {
+        return search::serve(consumer, polled, &request).await;
+    }
     consumer.serve(polled).await
 }
 
@@ -106,7 +112,7 @@ fn session_request(
     context: &RequestContext,
     request: &FetchRequest,
     limits: &Limits,
-    is_accepted: bool,
+    may_have_session: bool,
 ) -> SessionRequest {
     let broker = &context.broker;
     let mut partitions = Vec::new();
@@ -139,7 +145,7 @@ fn session_request(
         principal: context.client.principal.clone(),
         session_id: request.session_id,
         // Versions below 7 have no session fields: always a full fetch (F-40).
-        epoch: if context.version() >= 7 && is_accepted {
+        epoch: if context.version() >= 7 && may_have_session {
             request.session_epoch
         } else {
             -1

@@ -174,6 +174,17 @@ impl Meter {
         })
     }
 
+    /// Charges the bytes that a search has scanned, and its time on a pool (SE-4). That work is done, so
+    /// the client gets the response, and its next fetch waits.
+    pub(crate) fn finish_search(&self, bytes: usize, busy: Duration) {
+        self.add_time(busy);
+        self.throttle_fetch(|turn, allowance, rate, now_ms| {
+            turn.finish(0, allowance, rate, now_ms);
+            allowance.charge(bytes as f64, rate, now_ms);
+            0
+        });
+    }
+
     /// Returns `true` if the client's reads from the bucket are limited.
     pub(crate) fn limits_remote(&self) -> bool {
         self.accounts.limits_remote

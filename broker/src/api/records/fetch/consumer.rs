@@ -66,7 +66,7 @@ impl ConsumerFetch<'_> {
     }
 
     /// Holds the response until the fetch has taken [`OUTAGE_WAIT`].
-    async fn pause(&self, began: Instant) {
+    pub(super) async fn pause(&self, began: Instant) {
         let clock = &self.context.broker.clock;
         let rest = OUTAGE_WAIT.saturating_sub(clock.since(began));
         clock.sleep(rest).await;
@@ -88,7 +88,7 @@ impl ConsumerFetch<'_> {
     }
 
     /// Reduces the limits to the consumer's quotas, and to those of its group.
-    fn apply_quotas(&mut self, partitions: &[RequestedPartition]) {
+    pub(super) fn apply_quotas(&mut self, partitions: &[RequestedPartition]) {
         let Some(meter) = self.meter else {
             return;
         };

@@ -70,6 +70,16 @@ impl<'a> Entry<'a> {
         matches!(self.state, State::RemoteSkipped(_) | State::RemoteDone)
     }
 
+    /// Returns whether the client needs this result at once, although it has no records. Some clients
+    /// repeat a fetch at once after a storage error, and each attempt can cost requests to the bucket.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.result.diverging.is_some()
+            || !matches!(
+                self.result.code,
+                ErrorCode::None | ErrorCode::KafkaStorageError
+            )
+    }
+
     /// Returns whether the result has records from a sealed segment.
     pub(super) fn is_catching_up(&self) -> bool {
         let RequestedPartition {

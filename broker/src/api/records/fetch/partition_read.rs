@@ -9,7 +9,7 @@ use strandline_hosting::{Aborted, Partition, PartitionError, Visible};
 use strandline_log::{EpochEnd, FetchPart, LogRead};
 use strandline_net::{FileRange, Part, Share};
 use strandline_types::{BrokerId, Offset, SegmentArrival, TopicName};
-use strandline_wire::ErrorCode;
+use strandline_wire::{ErrorCode, ScanReport};
 
 use crate::error_codes;
 
@@ -73,6 +73,8 @@ pub(super) struct PartitionRead {
     pub(super) segment_start: Option<Offset>,
     /// When the records arrived. Only set for followers that catch up.
     pub(super) arrival: Option<SegmentArrival>,
+    /// Only set for a search.
+    pub(super) scan: Option<ScanReport>,
 }
 
 impl PartitionRead {
@@ -94,6 +96,7 @@ impl PartitionRead {
             removed_end: None,
             segment_start: None,
             arrival: None,
+            scan: None,
         }
     }
 

@@ -23,7 +23,7 @@ use crate::api::records::fetch::plan::Reason;
 use crate::api::records::fetch::remote::{add_records, charge};
 
 /// A waiting fetch looks again after this time, because a chain can grow without a cut.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A partition of the source with records to read.
 type Unread = Option<(Arc<ReplayedPartition>, Arc<View>)>;
@@ -41,17 +41,9 @@ pub(super) async fn poll<'a>(
     loop {
         let next_cut = replay.next_cut();
         let pass = read(context, wanted, limits).await;
-        // Some clients repeat a fetch at once after a storage error, and each attempt costs requests.
-        let is_urgent = |entry: &Entry<'_>| {
-            entry.result.diverging.is_some()
-                || !matches!(
-                    entry.result.code,
-                    ErrorCode::None | ErrorCode::KafkaStorageError
-                )
-        };
         if pass.bytes >= limits.min_bytes.min(1)
             || wanted.is_empty()
-            || pass.entries.iter().any(is_urgent)
+            || pass.entries.iter().any(Entry::is_urgent)
         {
             return pass;
         }
@@ -132,7 +124,7 @@ fn offsets(entry: &Entry<'_>, view: &View, limits: &Limits) -> Range<Offset> {
     entry.request.fetch.fetch_offset..view.visible(limits.isolation).upper
 }
 
-async fn plan<'a>(
+pub(super) async fn plan<'a>(
     context: &RequestContext,
     wanted: &'a RequestedPartition,
     limits: &Limits,

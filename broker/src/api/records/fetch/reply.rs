@@ -153,7 +153,7 @@ fn partition_head(
         removed_end: read.removed_end,
         segment_start: read.segment_start,
         arrival: read.arrival,
-        scan: None,
+        scan: read.scan,
         records_bytes: read.bytes,
     }
 }
