@@ -71,7 +71,7 @@ impl<'a> Scan<'a> {
             context,
             limits,
             search,
-            cold: ColdFetch::new(limits.cold_connection(context), partitions),
+            cold: ColdFetch::for_search(limits.cold_connection(context), partitions),
             cold_reads: Semaphore::new(MAX_COLD_READS),
             local_reads: Semaphore::new(Searches::max_turns()),
             budget: Mutex::new(budget),
