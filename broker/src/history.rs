@@ -4,6 +4,7 @@
 pub(crate) mod calls;
 pub(crate) mod compacted_tiering;
 pub(crate) mod erasure;
+pub(crate) mod index_reach;
 pub(crate) mod lag_cost;
 pub(crate) mod listing;
 pub(crate) mod log_lines;

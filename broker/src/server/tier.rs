@@ -6,6 +6,7 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
 use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Parallelism, Shutdown};
+use strandline_hosting::index::{IndexMetrics, IndexResources, Indexes};
 use strandline_hosting::{Host, Tables, work};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
 use strandline_node::{bucket_options, schema_registry};
@@ -157,6 +158,16 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
         registry: schema_registry(&host.config.get(), &host.clock),
         metrics: LakeMetrics::register(registry),
     };
+    let indexes = IndexResources {
+        builders: background("index", &host.clock),
+        lookups: match host.clock.is_manual() {
+            true => Background::default(),
+            false => Background::batch_threads("lookup"),
+        },
+        registry: lake.registry.clone(),
+        metrics: IndexMetrics::register(registry),
+    };
+    work::schedule(host, Indexes::new(host, metadata, indexes), shutdown);
     let catalog = catalog_options(&host.config.get(), &host.clock)
         .map(|options| Catalog::new(options, host.clock.clone()));
     let tables = Tables::new(host, metadata, lake, catalog, shutdown);

@@ -28,6 +28,7 @@ mod history;
 mod idle_groups;
 mod idle_partitions;
 mod in_sync_replicas;
+mod indexes;
 mod invariants;
 mod joined_uploads;
 mod late_commits;

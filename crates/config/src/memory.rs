@@ -26,6 +26,8 @@ pub struct PoolSizes {
     pub compaction_bytes: u64,
     /// Responses to followers on their way to the bucket. Those from leaders have as much.
     pub parcel_bytes: u64,
+    /// The hashes of the records that no run of a search index covers yet.
+    pub recent_hash_bytes: u64,
 }
 
 impl PoolSizes {
@@ -41,6 +43,7 @@ impl PoolSizes {
             share_buffer_bytes: part(32, 8, 256),
             compaction_bytes: part(16, 32, 1024),
             parcel_bytes: part(16, 16, 1024),
+            recent_hash_bytes: part(16, 8, 2048),
             fetch_session_bytes: part(16, 16, 256),
         }
     }

@@ -1,43 +1,22 @@
-//! Finds the offsets of a partition that a search must scan.
+//! The leader's half of the search index that `strandline.index` asks for. Rules: SE-20 … SE-26.
+//!
+//! The index only excludes offsets from a search, so any part of it may be absent. *Runs* in the bucket have
+//! the hashes of tiered records. The leader keeps those of the newer records in memory, as its *recent hashes*.
+//!
+//! - [`Indexes`] is the lane. A `job` follows the `plan`, and `hashing` reads the records for it.
+//! - A [`Search`] asks both parts for its candidates, and [`reach`] says how much they cover.
 
-use std::ops::Range;
-use std::sync::Arc;
+mod hashing;
+mod job;
+mod lane;
+mod plan;
+mod ranges;
+mod reach;
+pub(crate) mod resources;
+mod search;
+mod state;
 
-use strandline_search::{Indexer, Selector};
-use strandline_types::Offset;
-
-use crate::partition::Partition;
-
-/// A selector, and what the indexes have found for it. The fetches of one search should share it.
-#[derive(Debug)]
-pub struct Search {
-    selector: Arc<Selector>,
-}
-
-impl Search {
-    /// Creates a search.
-    pub fn new(selector: Arc<Selector>) -> Self {
-        Self { selector }
-    }
-
-    /// Returns the selector.
-    pub fn selector(&self) -> &Arc<Selector> {
-        &self.selector
-    }
-
-    /// Returns `true` if the topic's `strandline.index` has a field that serves the selector.
-    pub fn is_served(&self, partition: &Partition) -> bool {
-        let indexer = Indexer::new(&partition.config().index_fields());
-        indexer.query(&self.selector).is_some()
-    }
-
-    /// Returns the ascending parts of `offsets` that may have a selected or undecodable record.
-    pub async fn candidates(
-        &self,
-        _: &Arc<Partition>,
-        offsets: Range<Offset>,
-    ) -> Vec<Range<Offset>> {
-        let all = Vec::from_iter(Some(offsets).filter(|offsets| !offsets.is_empty()));
-        std::future::ready(all).await
-    }
-}
+pub use lane::Indexes;
+pub use reach::reach;
+pub use resources::{IndexMetrics, IndexResources};
+pub use search::Search;

@@ -8,6 +8,7 @@
 //! - [`work`] schedules each partition's background jobs.
 //! - The export ([`Captured`]) and the tables ([`Tables`]) see only a [`LedPartition`].
 //! - [`restore_task`] fills lost logs from the bucket, and [`history`] runs the undo window.
+//! - [`index`] builds the search indexes, and finds a search's candidates.
 //! - [`repair`] repairs damaged files and objects.
 //! - [`disks`] places, moves and compacts the logs, and [`health`] reports bad disks and a lost bucket.
 //!

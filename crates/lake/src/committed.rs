@@ -157,7 +157,7 @@ impl Committed {
             self.offsets.start = self.offsets.end;
             return None;
         };
-        match decode(&batch) {
+        match bounded_records(&batch) {
             Some(records) => self.current = Some((batch.header(), records)),
             None => self.skip(&batch.header()),
         }
@@ -210,8 +210,8 @@ fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) -> Vec<Range
     dropped
 }
 
-/// Returns `None` if the batch is malformed or would need too much memory.
-fn decode(batch: &Batch) -> Option<Records> {
+/// Returns the records, or `None` if the batch is malformed or would need too much memory.
+pub fn bounded_records(batch: &Batch) -> Option<Records> {
     if batch.size_in_bytes() <= HARMLESS_BYTES
         && let Ok(records) = records(batch, HARMLESS_BYTES)
     {

@@ -11,6 +11,7 @@ pub mod features;
 mod foreign_directories;
 pub mod history_messages;
 pub mod import_messages;
+pub mod index_messages;
 pub mod location;
 mod registry;
 pub mod search;

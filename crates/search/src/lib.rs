@@ -8,6 +8,7 @@ mod condition;
 mod criteria;
 mod document;
 mod key_encoding;
+mod reach;
 mod scalar;
 mod scan;
 mod selector;
@@ -15,6 +16,7 @@ mod terms;
 
 pub use criteria::{Criteria, Header, MAX_KEY_BYTES, MAX_KEYS, SelectorError};
 pub use key_encoding::KeyEncoding;
+pub use reach::Reach;
 pub use scan::{BatchFilter, BatchRead, FilterStep, Matches, ReadPart, ScanPlan};
 pub use selector::{Selector, Verdict};
 pub use terms::{Indexer, TERMS_VERSION, Term, TermQuery};

@@ -1,7 +1,10 @@
 //! The name of each record, and the feature level that a cluster needs to write it.
 
 use crate::record::kinds::kind_of;
-use crate::record::{OVERLAP_LEVEL, Record};
+use crate::record::{ConfigRecord, ConfigResourceType, OVERLAP_LEVEL, Record};
+
+/// The level that allows `strandline.index`. A leader of the last release would keep the runs of records that it replaces.
+pub const INDEX_LEVEL: i16 = 5;
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
@@ -14,7 +17,33 @@ impl Record {
     pub(crate) fn required_level(&self) -> i16 {
         match self {
             Self::UserScramCredential(user) if user.overlap.is_some() => OVERLAP_LEVEL,
+            Self::Config(setting) if sets_index(setting) => INDEX_LEVEL,
             _ => 0,
         }
+    }
+}
+
+fn sets_index(setting: &ConfigRecord) -> bool {
+    setting.resource.kind == ConfigResourceType::Topic
+        && setting.name == "strandline.index"
+        && setting.value.is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::ConfigResource;
+
+    #[test]
+    fn setting_an_index_needs_its_level_but_removing_it_does_not() {
+        let level = |value: Option<&str>| {
+            let setting = ConfigRecord {
+                resource: ConfigResource::topic("t"),
+                name: "strandline.index".to_owned(),
+                value: value.map(str::to_owned),
+            };
+            Record::Config(setting).required_level()
+        };
+        assert_eq!([level(Some("key")), level(None)], [5, 0]);
     }
 }

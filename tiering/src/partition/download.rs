@@ -7,8 +7,14 @@ use strandline_types::Offset;
 
 use super::chain::PartitionChain;
 use crate::compaction::download::Download;
+use crate::compaction::prefetch::Prefetch;
 use crate::error::TieringError;
 use crate::manifest::ManifestView;
+
+/// How much a download requests ahead. A history of small segments would otherwise take two round trips for each.
+const PREFETCH_BYTES: u64 = 16 << 20;
+/// One prefetch has at most this many segments.
+const PREFETCH_SEGMENTS: usize = 1000;
 
 /// The verified batches of some offsets, as one manifest has them.
 pub struct RangeDownload<'a> {
@@ -18,6 +24,9 @@ pub struct RangeDownload<'a> {
     /// The offset after the segments that were opened.
     opened_end: Offset,
     current: Option<Download<'a>>,
+    prefetch: Prefetch,
+    /// The offset after the segments of `prefetch`.
+    prefetch_end: Offset,
 }
 
 impl std::fmt::Debug for RangeDownload<'_> {
@@ -34,8 +43,10 @@ impl<'a> RangeDownload<'a> {
             chain,
             view: chain.view(),
             opened_end: offsets.start,
+            prefetch_end: offsets.start,
             offsets,
             current: None,
+            prefetch: Prefetch::default(),
         }
     }
 
@@ -44,7 +55,7 @@ impl<'a> RangeDownload<'a> {
     pub async fn next(&mut self) -> Result<Option<Vec<Batch>>, TieringError> {
         loop {
             if let Some(download) = &mut self.current
-                && let Some(mut batches) = download.next().await?
+                && let Some(mut batches) = download.next_with(&mut self.prefetch).await?
             {
                 let Range { start, end } = self.offsets;
                 batches.retain(|batch| {
@@ -70,10 +81,35 @@ impl<'a> RangeDownload<'a> {
             });
         };
         if !entry.is_gap() {
-            let download = Download::open(self.chain.bucket(), self.chain.keys(), &entry).await?;
+            if offset >= self.prefetch_end {
+                self.prefetch_from(offset).await;
+            }
+            let chain = self.chain;
+            let download =
+                Download::open_with(chain.bucket(), chain.keys(), &entry, &mut self.prefetch)
+                    .await?;
             self.current = Some(download.within(&self.offsets));
         }
         self.opened_end = entry.next_offset();
         Ok(())
+    }
+
+    /// Takes only whole segments, because the requests for a part depend on its index.
+    async fn prefetch_from(&mut self, offset: Offset) {
+        let mut requests = Vec::new();
+        self.prefetch_end = offset;
+        for _ in 0..PREFETCH_SEGMENTS {
+            let next = self.view.segment_for_offset(self.prefetch_end).await;
+            let Some(entry) = next.ok().flatten().filter(|entry| {
+                entry.base_offset >= self.offsets.start && entry.next_offset() <= self.offsets.end
+            }) else {
+                break;
+            };
+            if !entry.is_gap() {
+                requests.extend(Download::requests(self.chain.keys(), &entry));
+            }
+            self.prefetch_end = entry.next_offset();
+        }
+        self.prefetch = Prefetch::new(self.chain.bucket(), PREFETCH_BYTES, requests.into_iter());
     }
 }

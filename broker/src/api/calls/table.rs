@@ -12,7 +12,9 @@ use strandline_node::call::form::Incoming;
 use strandline_node::call::{Call, Payload, Refusal, commands as cli};
 use strandline_node::import_messages::Report;
 use strandline_security::Topics;
-use strandline_types::AclOperation::{Alter, ClusterAction, Delete, Describe, Read};
+use strandline_types::AclOperation::{
+    Alter, ClusterAction, Delete, Describe, DescribeConfigs, Read,
+};
 use strandline_types::Resource;
 
 use crate::api::calls::commands;
@@ -34,8 +36,8 @@ use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
 use crate::history::torn_transactions::{self, Recall};
 use crate::history::{
-    calls as history, compacted_tiering, erasure, lag_cost, listing, repair_table, table_queries,
-    upload, waiting,
+    calls as history, compacted_tiering, erasure, index_reach, lag_cost, listing, repair_table,
+    table_queries, upload, waiting,
 };
 use crate::import::{self, CheckImport, CommitImported, ExecuteImport, ImportProgress};
 use crate::share::dead_letters::topic::{self as letters, AppendLetters};
@@ -158,6 +160,7 @@ table! {
     cli::StartUpload: On(Alter, Resource::topic(&call.0.topic)), upload::start(broker, &call.0),
         audit json!({"upload": {"topic": call.0.topic}});
     cli::DescribeUpload: On(Describe, Resource::topic(&call.0.topic)), upload::describe(broker, &call.0);
+    cli::DescribeIndex: On(DescribeConfigs, Resource::topic(&call.0.topic)), Ok(index_reach::describe(broker, &call.0));
     cli::StartRepair: On(if call.0.must_start_over { Delete } else { Alter }, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
         audit json!({(if call.0.must_start_over { "start_table_over" } else { "repair_table" }): {
             "topic": call.0.topic, "rewrite": call.0.must_rewrite, "recreate": call.0.must_recreate, "accept_loss": call.0.accepts_loss

@@ -8,6 +8,7 @@ mod current_state;
 mod first_acl;
 mod group_offsets;
 pub(super) mod groups;
+mod index_reach;
 pub(super) mod listing;
 mod offset_file;
 pub(super) mod quotas;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strandline_hosting::topic_config;
 use strandline_metadata::{Image, PartitionImage, TopicImage};
+use strandline_node::index_messages::IndexReport;
 use strandline_types::AclOperation::{Describe, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId};
 
@@ -13,7 +14,7 @@ use crate::api::paging;
 use crate::error::{ErrorKind, Result};
 use crate::model::lists::{ListQuery, Paging, Sort};
 use crate::model::storage::Prices;
-use crate::model::topics::{Policy, Topic};
+use crate::model::topics::{Policy, Topic, TopicIndex};
 use crate::model::traffic::Rates;
 use crate::reports::overview::{ClusterUsage, Groups};
 
@@ -128,6 +129,22 @@ impl<'c> TopicRows<'c> {
 
     pub(super) fn single(&self, topic: &TopicImage) -> Topic {
         self.row(topic, &self.consumers())
+    }
+
+    /// The rows must have been loaded for only this topic.
+    pub(super) fn index(&self, topic: &TopicImage) -> Option<TopicIndex> {
+        let call = self.call;
+        if !call.may(DescribeConfigs, Resource::topic(topic.name())) {
+            return None;
+        }
+        let config = topic_config(
+            &call.image,
+            topic.name(),
+            &call.client.node.host.config.get(),
+        );
+        let reported = &self.usage.rest.indexes;
+        IndexReport::of(&config.strandline_index, reported, topic.partitions().len())
+            .map(Into::into)
     }
 
     fn rates(&self, topic: &TopicImage) -> &Rates {

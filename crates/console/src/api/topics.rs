@@ -80,6 +80,7 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
             delete: is_own && call.may_change(Delete, resource),
         },
         undo_window_ms: topic_rows::undo_window_ms(&call, topic),
+        index: rows.index(topic),
     }))
 }
 

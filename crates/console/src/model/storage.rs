@@ -11,6 +11,7 @@ pub(crate) struct Storage {
     pub(crate) bytes: u64,
     /// The size on the disks: the leader's, times the number of replicas.
     pub(crate) disk_bytes: u64,
+    /// The size in the bucket, with the search index.
     pub(crate) bucket_bytes: u64,
     /// The timestamps on the disks. Where this overlaps `bucket`, both tiers have records.
     pub(crate) disk: Option<Span>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strandline_node::index_messages::IndexReport;
 
 use crate::model::lists::{Freshness, Paging};
 use crate::model::storage::{Cost, Storage};
@@ -61,6 +62,27 @@ pub(crate) struct TopicDetail {
     pub(crate) may: TopicRights,
     /// For how long a deletion can be undone. 0 if it is final.
     pub(crate) undo_window_ms: i64,
+    /// Null without `strandline.index`, or without DESCRIBE_CONFIGS on the topic.
+    pub(crate) index: Option<TopicIndex>,
+}
+
+/// How far a topic's search index reaches.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct TopicIndex {
+    pub(crate) fields: Vec<String>,
+    /// The offsets in the partitions whose leaders have reported.
+    pub(crate) records: i64,
+    /// The offsets among them that the index covers.
+    pub(crate) indexed_records: i64,
+    /// The estimated timestamp from which on it covers all partitions.
+    pub(crate) since_ms: Option<i64>,
+    /// Its size in the bucket.
+    pub(crate) bytes: u64,
+    /// Why it is paused, or reaches nothing.
+    pub(crate) problem: Option<String>,
+    /// The figures in words.
+    pub(crate) summary: String,
 }
 
 /// What the ACLs and the read-only mode allow.
@@ -217,6 +239,20 @@ pub(crate) struct UndoRequest {
     pub(crate) id: String,
     /// Restores a topic under this name instead of its old one.
     pub(crate) name: Option<String>,
+}
+
+impl From<IndexReport> for TopicIndex {
+    fn from(report: IndexReport) -> Self {
+        Self {
+            fields: report.fields,
+            records: report.records,
+            indexed_records: report.indexed_records,
+            since_ms: report.since_ms,
+            bytes: report.bytes,
+            problem: report.problem,
+            summary: report.summary,
+        }
+    }
 }
 
 impl Removal {

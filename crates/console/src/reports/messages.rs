@@ -3,6 +3,7 @@
 //! Brokers of different versions exchange these, so a new field must be optional.
 
 use serde::{Deserialize, Serialize};
+use strandline_search::Reach;
 use strandline_types::{Offset, TopicId};
 
 use crate::backend::{Recovery, TopicCounters};
@@ -99,6 +100,9 @@ pub(crate) struct Usage {
     pub(crate) topics: Vec<(TopicId, TopicUsage)>,
     /// Only for a question about one topic.
     pub(crate) partitions: Vec<(i32, Offsets, Option<Storage>)>,
+    /// Only for a question about one topic: the search index of each partition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) indexes: Vec<Reach>,
     /// Per month.
     pub(crate) shared_fees: f64,
     /// Hits and misses.

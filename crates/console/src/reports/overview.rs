@@ -143,6 +143,7 @@ fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
             topic.read_fees += part.read_fees;
         }
         rest.partitions.extend(usage.partitions);
+        rest.indexes.extend(usage.indexes);
         rest.replays.extend(usage.replays);
         rest.shared_fees += usage.shared_fees;
         rest.cache = (rest.cache.0 + usage.cache.0, rest.cache.1 + usage.cache.1);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_hosting::Partition;
+use strandline_hosting::index::reach;
 use strandline_hosting::tiering::lag;
 use strandline_types::TopicId;
 
@@ -52,13 +53,15 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
             let topic = topics.entry(id).or_default();
             topic.partitions += 1;
             topic.storage.add(storage);
-            let only_on_disk = storage.bytes.saturating_sub(storage.bucket_bytes);
+            let tiered_bytes = lag::tiered_bytes(&partition).unwrap_or(0);
+            let only_on_disk = storage.bytes.saturating_sub(tiered_bytes);
             let needed = only_on_disk * assigned.replicas.len() as u64;
             doubled.push(storage.disk_bytes.saturating_sub(needed));
         }
         usage
             .partitions
             .extend(only.map(|_| (index, offsets, storage)));
+        usage.indexes.extend(only.and_then(|_| reach(&partition)));
     }
     if let Some(tier) = node.host.replicas.tier() {
         let per_month = MONTH.div_duration_f64(uptime.max(MIN_FEE_PERIOD));
@@ -106,7 +109,7 @@ fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Op
             .chain(all.disk.iter().map(|extent| extent.bytes))
             .sum(),
         disk_bytes: partition.log.segments().size_in_bytes() * replicas as u64,
-        bucket_bytes: tiered_bytes.unwrap_or(0),
+        bucket_bytes: tiered_bytes.map_or(0, |bytes| bytes + lag::index_bytes(partition)),
         disk: span_of(&all.disk),
         bucket: span_of(&all.bucket),
         untiered_age_ms: tiered_bytes.map_or(0, |_| lag::tier_lag(partition, now_ms).age_ms),

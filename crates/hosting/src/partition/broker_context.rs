@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 
 use crate::disks::unsettled_replicas::UnsettledReplicas;
 use crate::health::state::HealthState;
+use crate::index::resources::IndexResources;
 use crate::partition::changed::Changed;
 use crate::partition::client_load::ClientLoad;
 use crate::partition::copies::Copies;
@@ -50,6 +51,8 @@ pub(crate) struct BrokerContext {
     pub(crate) health: HealthState,
     pub(crate) suspected_damage: SuspectedDamage,
     pub(crate) copies: Copies,
+    /// Set once the search indexes have their lane.
+    pub(crate) index_resources: OnceLock<Arc<IndexResources>>,
 }
 
 /// What the partitions tell the ISR task.
@@ -95,6 +98,7 @@ impl BrokerContext {
             health: HealthState::default(),
             suspected_damage: SuspectedDamage::default(),
             copies: Copies::default(),
+            index_resources: OnceLock::new(),
         }
     }
 

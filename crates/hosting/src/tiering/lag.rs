@@ -68,6 +68,12 @@ pub fn tiered_bytes(partition: &Partition) -> Option<u64> {
     is_tiered.then(|| chain.get().map_or(0, |remote| remote.size_in_bytes()))
 }
 
+/// Returns the size of the runs of the partition's search index, if its chain is open.
+pub fn index_bytes(partition: &Partition) -> u64 {
+    let remote = partition.chain().get();
+    remote.map_or(0, |remote| remote.runs().object_bytes())
+}
+
 /// Returns the size of the partition's table files, if its chain is open.
 pub fn table_bytes(partition: &Partition) -> u64 {
     let table = partition

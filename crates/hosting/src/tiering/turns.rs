@@ -202,6 +202,10 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
     }
     if let Some(remote) = &turn.used {
         update_table(partition, remote, epoch);
+        // The index's scan does not visit a topic that lost its setting under another leader.
+        if remote.runs().object_bytes() > 0 && partition.memory(Kind::Index).is_none() {
+            partition.ask_for(Kind::Index);
+        }
     }
     let errors = || turn.step_failures.errors().chain(tiered.as_ref().err());
     errors().for_each(|error| report::suspect_object(partition, error));

@@ -10,6 +10,7 @@ use strandline_types::BrokerId;
 
 use crate::history_messages::{KeptCut, Rewinds, TakenCut, Undoable, Upload, Uploading, Waiting};
 use crate::import_messages;
+use crate::index_messages::{IndexRequest, Reach};
 use crate::table_messages::{RepairTable, Repairing, StateQuery, StateRequest, TableCost};
 
 /// How long a broker may wait for the controller during a call about the balancer, in ms.
@@ -50,6 +51,8 @@ crate::calls! {
     pub StartUpload(Upload) -> Vec<Uploading>, "upload";
     /// Asks the leader for the progress of such an upload.
     pub DescribeUpload(Upload) -> Vec<Uploading>, "upload_status";
+    /// Asks the leader how far the search index of each partition reaches.
+    pub DescribeIndex(IndexRequest) -> Vec<Reach>, "index_status";
     /// Makes the leader check and repair a table.
     pub StartRepair(RepairTable) -> Vec<Repairing>, "repair_table";
     /// Asks the leader for the progress of such a repair.

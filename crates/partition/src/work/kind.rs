@@ -30,11 +30,13 @@ pub enum Kind {
     Scrub,
     /// The renewal of the local copy of a compacted chain. Followers run it too.
     Copy,
+    /// A step of a partition's search index.
+    Index,
 }
 
 impl Kind {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Tiering,
         Self::Listing,
         Self::Compaction,
@@ -45,6 +47,7 @@ impl Kind {
         Self::Repair,
         Self::Scrub,
         Self::Copy,
+        Self::Index,
     ];
 
     /// Returns the name in log lines and metrics.
@@ -60,6 +63,7 @@ impl Kind {
             Self::Repair => "repair",
             Self::Scrub => "scrub",
             Self::Copy => "copy",
+            Self::Index => "index",
         }
     }
 
@@ -73,7 +77,10 @@ impl Kind {
     /// Returns the pause after that failure, in ms. It doubles with each, and `random` varies it by 20 %.
     pub(super) fn backoff_ms(self, attempts: u32, is_permanent: bool, random: u32) -> i64 {
         let (first_ms, max_ms) = match self {
-            Self::Tiering | Self::Listing | Self::Hiding | Self::Export => (500, 30_000),
+            Self::Index if is_permanent => (1000, 600_000),
+            Self::Tiering | Self::Listing | Self::Hiding | Self::Export | Self::Index => {
+                (500, 30_000)
+            }
             // Each attempt downloads the whole chain.
             Self::Compaction if is_permanent => (1000, 3_600_000),
             Self::Compaction => (1000, 60_000),

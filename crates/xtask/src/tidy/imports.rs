@@ -101,6 +101,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 38] = [
             "metadata",
             "records",
             "schemas",
+            "search",
             "security",
             "telemetry",
             "types",

@@ -16,7 +16,7 @@ use crate::admin::advice;
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::{configs, current_state, repair_table, trim, upload};
+use crate::admin::manage::{configs, current_state, index_reach, repair_table, trim, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::admin::requests;
 use crate::admin::undo::window::Window;
@@ -52,7 +52,7 @@ enum Action {
         #[arg(long)]
         all: bool,
     },
-    /// Shows a topic's replicas, its offsets on disk and in the bucket, and its own settings.
+    /// Shows a topic's replicas, its offsets on disk and in the bucket, its own settings, and how far its index reaches.
     Describe(Named),
     /// Creates a topic.
     Create(Create),
@@ -241,11 +241,14 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
         "local_start",
         "tiered_end",
     ];
-    let listing = Listing::new(json!({"topic": name, "partitions": rows, "settings": settings}));
-    Ok(listing
+    let index = index_reach::report(&lookup, &settings, partitions.len()).await;
+    let json = json!({"topic": name, "partitions": rows, "settings": settings, "index": index});
+    let listing = Listing::new(json)
         .line(&title)
         .table("partitions", &columns)
-        .table("settings", configs::COLUMNS))
+        .table("settings", configs::COLUMNS);
+    let lines = index.iter().flat_map(index_reach::lines);
+    Ok(lines.fold(listing, |listing, line| listing.line(&line)))
 }
 
 async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError> {
