@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -93,6 +94,13 @@ int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, co
   NEXT(pthread_cond_timedwait);
   struct timespec real = real_deadline(deadline);
   return next(condition, mutex, &real);
+}
+
+// Python's locks wait with this one, if it was built for a C library without sem_clockwait.
+int sem_timedwait(sem_t *semaphore, const struct timespec *deadline) {
+  NEXT(sem_timedwait);
+  struct timespec real = real_deadline(deadline);
+  return next(semaphore, &real);
 }
 
 int epoll_wait(int poll, struct epoll_event *events, int count, int timeout_ms) {
