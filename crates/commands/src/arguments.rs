@@ -20,9 +20,9 @@ use crate::settings::ServerArgs;
 /// An operator's command.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Lists, describes, creates, trims, deletes and uploads topics.
+    /// Lists, describes, creates, copies, trims, deletes and uploads topics.
     #[command(visible_alias = "topic")]
-    Topics(Box<TopicsOptions>),
+    Topics(TopicsOptions),
     /// Shows consumer and share groups with their lag, resets or saves their offsets, and deletes them.
     #[command(visible_alias = "group")]
     Groups(GroupsOptions),

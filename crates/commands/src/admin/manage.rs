@@ -4,6 +4,7 @@ pub(super) mod acls;
 mod broker_setting;
 pub(super) mod cluster;
 pub(super) mod configs;
+pub(super) mod creation;
 mod current_state;
 mod first_acl;
 mod group_offsets;

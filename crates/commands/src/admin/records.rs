@@ -2,6 +2,7 @@
 
 mod accumulator;
 pub(super) mod consume;
+pub(super) mod copy;
 pub(super) mod dump;
 mod fetcher;
 mod find;
@@ -14,5 +15,6 @@ mod outlet;
 mod printer;
 pub(super) mod produce;
 mod range;
+mod sender;
 mod sink;
 mod topic_pattern;

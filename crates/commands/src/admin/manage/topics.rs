@@ -6,7 +6,7 @@ use strandline_client::configs::Resource;
 use strandline_client::partitions::{
     EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
 };
-use strandline_client::{Client, Error, Router, To, metadata_request, only, topics};
+use strandline_client::{Error, Router, topics};
 use strandline_node::text::setting;
 use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
@@ -15,10 +15,12 @@ use strandline_wire::messages::BrokerId;
 use crate::admin::advice;
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
+use crate::admin::manage::creation::await_spread;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, current_state, index_reach, repair_table, trim, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
-use crate::admin::requests;
+use crate::admin::records::copy::command::copy;
+use crate::admin::records::copy::options::CopyOptions;
 use crate::admin::undo::window::Window;
 use crate::admin::user_text::{note, note_units};
 use crate::admin::visibility::{self, Subject};
@@ -32,6 +34,7 @@ use crate::progress::count;
   strandline topics create orders --partitions 6 --set retention.ms=90d
   strandline topics describe orders
   strandline topics grow orders --partitions 12
+  strandline topics copy orders orders-january --from 2026-01-01 --to 2026-02-01
   strandline topics upload orders
   strandline topics trim orders --to 2026-01-01 --dry-run
   strandline topics delete orders --dry-run
@@ -67,6 +70,8 @@ enum Action {
         #[arg(long)]
         dry_run: bool,
     },
+    /// Copies committed records to another topic or cluster, with their partitions, keys, headers and timestamps.
+    Copy(Box<CopyOptions>),
     /// Deletes a topic with its records.
     Delete {
         #[command(flatten)]
@@ -138,6 +143,7 @@ pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
                 partitions,
                 dry_run,
             } => grow(router, &named.topic, *partitions, *dry_run).await,
+            Action::Copy(own) => Box::pin(copy(router, own, &options.connect)).await,
             Action::Delete { named, dry_run } => {
                 delete(router, &options.connect, &named.topic, *dry_run).await
             }
@@ -285,20 +291,6 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     Ok(listing.outcome(options.dry_run, &format!("created {title}")))
 }
 
-/// Returns whether the topic is new. An existing one needs no permission to create it.
-pub(crate) async fn create_if_absent(router: &Router, name: &str) -> Result<bool, AdminError> {
-    if router.topic(name).await.is_ok() {
-        return Ok(false);
-    }
-    let step = async || match topics::create(router, name, None, None, &[], false).await {
-        Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(false),
-        result => result.map(|()| true),
-    };
-    let is_new = router.change(step).await?;
-    await_spread(router, name, &|partitions| partitions > 0).await;
-    Ok(is_new)
-}
-
 async fn grow(
     router: &Router,
     name: &str,
@@ -345,24 +337,4 @@ async fn delete(
     let window = Window::read(router, Some(name)).await;
     note(&window.of_deletion(connect, name, TopicId(topic.topic_id)));
     Ok(Listing::new(json!({"topic": name})).outcome(false, &done))
-}
-
-/// Waits until each broker reports a matching number of partitions.
-async fn await_spread(router: &Router, name: &str, is_current: &dyn Fn(usize) -> bool) {
-    let request = metadata_request(Some(&[name]));
-    let step = async || {
-        for broker in router.metadata(Some(&[])).await?.brokers {
-            let topic = only(
-                router
-                    .send(To::Broker(broker.node_id.0), &request)
-                    .await?
-                    .topics,
-            )?;
-            if !is_current(topic.partitions.len()) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    };
-    requests::await_spread(router, step).await;
 }

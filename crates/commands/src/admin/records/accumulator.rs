@@ -15,9 +15,28 @@ use strandline_wire::messages::produce_response::PartitionProduceResponse;
 /// A batch ends with the record that reaches this size.
 const BATCH_BYTES: usize = 512 << 10;
 
+/// A record may have fitted its source's size limit only with one of these.
+const OTHER_CODECS: [Compression; 5] = [
+    Compression::None,
+    Compression::Zstd,
+    Compression::Gzip,
+    Compression::Lz4,
+    Compression::Snappy,
+];
+
+/// An idempotent producer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Identity {
+    pub(super) id: ProducerId,
+    pub(super) epoch: ProducerEpoch,
+}
+
 pub(super) struct Accumulator {
-    producer_id: ProducerId,
-    producer_epoch: ProducerEpoch,
+    producer: Identity,
+    /// Whether the records come from a topic. Their line numbers are then their offsets.
+    is_copy: bool,
+    /// Whether a batch takes all queued records, whatever their size.
+    has_whole_batches: bool,
     compression: Compression,
     batch_bytes: usize,
     /// By partition. Never empty.
@@ -34,6 +53,8 @@ struct Queue {
     in_flight: Option<InFlight>,
     /// Limits the next batch after a rejection.
     max_records: Option<usize>,
+    /// How often the first record was too large in a batch of its own.
+    oversized: usize,
 }
 
 struct InFlight {
@@ -43,20 +64,47 @@ struct InFlight {
 }
 
 impl Accumulator {
-    pub(super) fn new(
-        producer_id: ProducerId,
-        producer_epoch: ProducerEpoch,
-        compression: Compression,
-    ) -> Self {
+    pub(super) fn new(producer: Identity, compression: Compression) -> Self {
         Self {
-            producer_id,
-            producer_epoch,
+            producer,
+            is_copy: false,
+            has_whole_batches: false,
             compression,
             batch_bytes: BATCH_BYTES,
             queues: vec![Queue::default()],
             // Short runs then do not all write to the first partition.
-            sticky: producer_id as usize,
+            sticky: producer.id as usize,
         }
+    }
+
+    /// Like [`Self::new`], but a record that is too large is tried with each other codec.
+    pub(super) fn for_copy(producer: Identity, compression: Compression) -> Self {
+        Self {
+            is_copy: true,
+            ..Self::new(producer, compression)
+        }
+    }
+
+    /// Continues a partition at the sequence that an earlier process has reached.
+    pub(super) fn resume(&mut self, partition: i32, sequence: i32) {
+        self.grow(partition as usize + 1);
+        self.queues[partition as usize].sequence = sequence;
+    }
+
+    pub(super) fn set_whole_batches(&mut self, has_whole_batches: bool) {
+        self.has_whole_batches = has_whole_batches;
+    }
+
+    pub(super) fn partitions(&self) -> usize {
+        self.queues.len()
+    }
+
+    /// Returns the number of records in a partition's batch in flight, and the last of them.
+    pub(super) fn in_flight(&self, partition: i32) -> Option<(usize, &Record)> {
+        let queue = self.queues.get(partition as usize)?;
+        let records = queue.in_flight.as_ref()?.records;
+        let (_, last) = queue.records.get(records.checked_sub(1)?)?;
+        Some((records, last))
     }
 
     /// Spreads later records over this many partitions. Queued records stay in theirs, because they may
@@ -113,8 +161,12 @@ impl Accumulator {
         if let Some(batch) = &queue.in_flight {
             return Ok(batch.bytes.clone());
         }
-        let mut builder = BatchBuilder::new(self.compression, TimestampType::CreateTime, 0)
-            .with_producer(self.producer_id, self.producer_epoch, queue.sequence);
+        let compression = match queue.oversized {
+            0 => self.compression,
+            attempts => OTHER_CODECS[attempts - 1],
+        };
+        let mut builder = BatchBuilder::new(compression, TimestampType::CreateTime, 0)
+            .with_producer(self.producer.id, self.producer.epoch, queue.sequence);
         for (line, record) in queue
             .records
             .iter()
@@ -132,8 +184,13 @@ impl Accumulator {
                 record.value.as_deref(),
                 &headers,
             );
-            added.map_err(|error| Error::Refused(format!("line {line}: {error}")))?;
-            if builder.size_in_bytes() >= self.batch_bytes {
+            added.map_err(|error| {
+                Error::Refused(format!(
+                    "{}: {error}",
+                    title(self.is_copy, partition, *line)
+                ))
+            })?;
+            if builder.size_in_bytes() >= self.batch_bytes && !self.has_whole_batches {
                 break;
             }
         }
@@ -183,21 +240,36 @@ impl Accumulator {
             queue.max_records = Some(records / 2);
             return Ok(0);
         }
+        if is_large && self.is_copy && queue.oversized < OTHER_CODECS.len() {
+            queue.in_flight = None;
+            queue.max_records = Some(1);
+            queue.oversized += 1;
+            return Ok(0);
+        }
         if code != Some(ErrorCode::DuplicateSequenceNumber) {
             let detail = response
                 .record_errors
                 .first()
                 .and_then(|error| error.batch_index_error_message.as_deref());
             check(
-                &format!("line {line}"),
+                &title(self.is_copy, partition, *line),
                 response.error_code,
                 detail.or(response.error_message.as_deref()),
             )?;
         }
         queue.in_flight = None;
+        queue.oversized = 0;
         queue.records.drain(..records);
         queue.sequence = queue.sequence.wrapping_add(records as i32) & i32::MAX;
         Ok(records)
+    }
+}
+
+/// Names a record in a message.
+fn title(is_copy: bool, partition: i32, line: u64) -> String {
+    match is_copy {
+        true => format!("cannot copy offset {line} of partition {partition}"),
+        false => format!("line {line}"),
     }
 }
 
@@ -206,6 +278,8 @@ mod tests {
     use strandline_records::BatchHeader;
 
     use super::*;
+
+    const PRODUCER: Identity = Identity { id: 7, epoch: 0 };
 
     fn add(to: &mut Accumulator, line: u64) {
         let record = Record {
@@ -232,7 +306,7 @@ mod tests {
 
     #[test]
     fn a_retry_repeats_the_batch_and_sequences_wrap() {
-        let mut accumulator = Accumulator::new(7, 0, Compression::None);
+        let mut accumulator = Accumulator::new(PRODUCER, Compression::None);
         accumulator.queues[0].sequence = i32::MAX;
         (1..=2).for_each(|line| add(&mut accumulator, line));
         assert_eq!(
@@ -254,7 +328,7 @@ mod tests {
 
     #[test]
     fn only_later_records_use_added_partitions() {
-        let mut accumulator = Accumulator::new(7, 0, Compression::None);
+        let mut accumulator = Accumulator::new(PRODUCER, Compression::None);
         let record = Record {
             offset: 0,
             timestamp: 1,

@@ -149,8 +149,7 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         let undecodable = fetcher.filter.findings.notice();
         undecodable.iter().for_each(|notice| note(notice));
         result?;
-        let mut has_problems =
-            fetcher.has_skipped || printer.undecoded > 0 || undecodable.is_some();
+        let mut has_problems = fetcher.has_omissions() || printer.undecoded > 0;
         if printer.wants_more() && !options.follow {
             omissions.iter().for_each(|omission| print_error(omission));
             has_problems |= key_schema::warn(router, &fetcher.filter, &ranges).await;

@@ -42,7 +42,7 @@ pub(super) struct Fetcher<'a> {
     /// When the first of the last rounds without any progress has ended.
     stalled_at: Option<Instant>,
     /// Whether records were deleted before they could be read.
-    pub(super) has_skipped: bool,
+    has_skipped: bool,
     /// The end of each partition in its leader's last response.
     visible_ends: BTreeMap<PartitionName<'a>, Offset>,
     /// How long leaders with unread records may take. It grows while their reads from tiered storage time out.
@@ -92,6 +92,11 @@ impl<'a> Fetcher<'a> {
         self.visible_ends.clear();
         self.stalled_at = None;
         std::mem::replace(&mut self.cursors, cursors)
+    }
+
+    /// Returns whether a cursor has passed records that were deleted or undecodable.
+    pub(super) fn has_omissions(&self) -> bool {
+        self.has_skipped || self.filter.findings.undecodable > 0
     }
 
     pub(super) fn effort(&self) -> Effort {

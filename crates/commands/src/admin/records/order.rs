@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use strandline_client::{Client, Result};
 use strandline_node::text::units::spell_duration;
+use strandline_types::Offset;
 
 use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::sink::{PartitionName, Sink};
@@ -36,7 +37,7 @@ pub(crate) struct OrderOptions {
 /// The final receiver of the records.
 pub(super) trait Destination<'a>: Sink<'a> {
     /// Passes on the records that it has taken, and so makes room. Returns whether it wants more.
-    async fn flush(&mut self) -> Result<bool>;
+    async fn flush(&mut self, fetcher: &Fetcher<'a>) -> Result<bool>;
 }
 
 pub(super) struct Delivery<'a> {
@@ -74,7 +75,7 @@ impl<'a> Delivery<'a> {
         let Some(merge) = &mut self.merge else {
             let step = async || {
                 let result = fetcher.round(destination).await;
-                match destination.flush().await? {
+                match destination.flush(fetcher).await? {
                     true => result.map(|()| true),
                     false => Ok(false),
                 }
@@ -86,16 +87,28 @@ impl<'a> Delivery<'a> {
         merge.set_unread(fetcher.unread());
         while let Some((place, held)) = merge.pop() {
             if let Some(pace) = &mut self.pace
-                && !wait(pace, place, &held, router, destination).await?
+                && !wait(pace, place, &held, fetcher, destination).await?
             {
                 return Ok(false);
             }
-            if !destination.has_room(place) && !destination.flush().await? {
+            if !destination.has_room(place) && !destination.flush(fetcher).await? {
                 return Ok(false);
             }
             destination.take(place, held.record, held.texts);
         }
-        destination.flush().await
+        destination.flush(fetcher).await
+    }
+
+    /// Returns the offset before which all selected records of each partition are delivered.
+    pub(super) fn delivered_ends(&self, fetcher: &Fetcher<'a>) -> Vec<(PartitionName<'a>, Offset)> {
+        let each = fetcher.cursors.iter().map(|(place, cursor)| {
+            let merge = self.merge.as_ref();
+            let held = merge.and_then(|merge| merge.first_offset(*place));
+            let is_read = cursor.remaining() == 0;
+            let read_end = if is_read { cursor.end } else { cursor.next };
+            (*place, held.unwrap_or(read_end))
+        });
+        each.collect()
     }
 }
 
@@ -104,14 +117,14 @@ async fn wait<'a>(
     pace: &mut Pace,
     (topic, index): PartitionName<'a>,
     held: &Held,
-    client: &impl Client,
+    fetcher: &Fetcher<'a>,
     destination: &mut impl Destination<'a>,
 ) -> Result<bool> {
-    let clock = client.clock();
+    let clock = fetcher.router.clock();
     let mut pause = || pace.pause(held.record.timestamp, clock.monotonic());
     let mut is_explained = false;
     while !pause().is_zero() {
-        if !destination.flush().await? {
+        if !destination.flush(fetcher).await? {
             return Ok(false);
         }
         let left = pause();

@@ -9,6 +9,7 @@ use strandline_node::text::template::Template;
 use strandline_records::Record;
 use strandline_schemas::{Part, Texts};
 
+use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::ledger::{Piece, Queue};
 use crate::admin::records::order::Destination;
 use crate::admin::records::outlet::is_closed;
@@ -171,8 +172,8 @@ impl<'a> Sink<'a> for Printer {
     }
 }
 
-impl Destination<'_> for Printer {
-    async fn flush(&mut self) -> Result<bool, Error> {
+impl<'a> Destination<'a> for Printer {
+    async fn flush(&mut self, _: &Fetcher<'a>) -> Result<bool, Error> {
         Printer::flush(self)
     }
 }

@@ -14,35 +14,30 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use futures::future::join_all;
 use serde_json::json;
 use strandline_client::configs::Resource;
-use strandline_client::partitions::Lookup;
-use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_client::{Client, Error, Router};
 use strandline_env::Clock;
 use strandline_node::stop_or_hangup_signal;
 use strandline_node::text::json_line::Parsed;
 use strandline_records::Compression;
-use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use strandline_wire::messages::{InitProducerIdRequest, ProduceRequest};
 use tokio::sync::mpsc::Receiver;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
-use crate::admin::manage::{configs, topics};
+use crate::admin::manage::configs;
+use crate::admin::manage::creation::{self, Shape};
 use crate::admin::offsets::{self};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::accumulator::Accumulator;
 use crate::admin::records::input::{self, CHUNKS, Format, KeepReading, Layout, Line, Source};
+use crate::admin::records::sender::{self, Round, Stored, compression};
 use crate::admin::session::output;
 use crate::exit::{Output, print_error};
 use crate::progress::{ProgressDisplay, count};
 
-const ACKS_ALL: i16 = -1;
-/// How long a leader may wait for its followers.
-const REPLICATION_TIMEOUT_MS: i32 = 15_000;
-/// A request ends with the batch that reaches this size.
-const REQUEST_BYTES: usize = 4 << 20;
+/// Partitions cannot be removed, so a wrong number in a line must not add more than this.
+const MAX_CREATED_PARTITIONS: i32 = 10_000;
 /// How long a signal waits for the next acknowledgement. Docker kills the process after ten seconds.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(7);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -72,7 +67,7 @@ pub struct ProduceOptions {
     /// Converts the input: removes byte order marks and the CR of CRLF, and turns UTF-16 with a mark into UTF-8. --json always does.
     #[arg(long)]
     text: bool,
-    /// Creates a missing topic, with the cluster's defaults.
+    /// Creates a missing topic, with the cluster's defaults, and with as many partitions as the JSON lines need.
     #[arg(long)]
     create: bool,
     /// Writes all records to this partition.
@@ -97,6 +92,8 @@ struct Producer<'a> {
     next_line: u64,
     /// The first record before this time gets a warning.
     expiry_ms: Option<i64>,
+    /// Whether this run has created the topic, and has not yet placed a key by the number of partitions.
+    may_grow: bool,
 }
 
 /// What the producer shares with the display and with the wait for a signal.
@@ -196,29 +193,6 @@ impl Progress {
     }
 }
 
-/// Checks the topic, and gets a producer id.
-async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulator, AdminError> {
-    if options.create && topics::create_if_absent(router, &options.topic).await? {
-        print_error(&format!(
-            "created topic {} with the cluster's defaults",
-            options.topic
-        ));
-    }
-    offsets::partitions(router, &options.topic, options.partition.as_slice()).await?;
-    let request = InitProducerIdRequest::default().with_transactional_id(None);
-    let step = async || {
-        let response = router.send(To::Any, &request).await?;
-        check(
-            &format!("WRITE on topic {}", options.topic),
-            response.error_code,
-            None,
-        )?;
-        Ok((response.producer_id.0, response.producer_epoch))
-    };
-    let (id, epoch) = router.retry(step).await?;
-    Ok(Accumulator::new(id, epoch, options.compression))
-}
-
 /// Returns the oldest timestamp that the topic keeps, if it has a limit that the user may see.
 async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
     let rows = configs::describe(router, Resource::Topic(topic))
@@ -238,10 +212,22 @@ impl<'a> Producer<'a> {
         options: &'a ProduceOptions,
         progress: &'a Progress,
     ) -> Result<Self, AdminError> {
+        let topic = &options.topic;
+        let is_new =
+            options.create && creation::create_if_absent(router, topic, &Shape::default()).await?;
+        if is_new {
+            print_error(&format!(
+                "created topic {topic} with the cluster's defaults"
+            ));
+        } else {
+            offsets::partitions(router, topic, options.partition.as_slice()).await?;
+        }
+        let producer = sender::register(router, topic).await?;
         Ok(Self {
             router,
             options,
-            accumulator: register(router, options).await?,
+            accumulator: Accumulator::new(producer, options.compression),
+            may_grow: is_new,
             progress,
             next_line: 1,
             expiry_ms: match options.connect.json {
@@ -264,6 +250,7 @@ impl<'a> Producer<'a> {
             }
             let leaders = router.retry(async || router.leaders(&self.options.topic).await);
             self.accumulator.grow(leaders.await?.len());
+            self.grow_topic(&chunks).await?;
             let added = chunks.drain(..).try_for_each(|chunk| self.add(chunk));
             // The lines before a bad one are written, so that the user can continue from it.
             while self.accumulator.first_pending_line().is_some() {
@@ -275,6 +262,30 @@ impl<'a> Producer<'a> {
             true => Err(AdminError::Refused("interrupted".to_owned())),
             false => Ok(()),
         }
+    }
+
+    /// Gives a new topic the partitions that these lines name.
+    async fn grow_topic(&mut self, chunks: &[Vec<Line>]) -> Result<(), Error> {
+        if !self.may_grow {
+            return Ok(());
+        }
+        let mut total = 0;
+        let lines = chunks.iter().flatten();
+        for parsed in lines.filter_map(|line| line.parsed.as_ref().ok()) {
+            match self.options.partition_for(parsed.partition) {
+                Some(index @ 0..MAX_CREATED_PARTITIONS) => total = total.max(index + 1),
+                Some(_) => break,
+                // More partitions would move the key's later records.
+                None => self.may_grow &= parsed.record.key.is_none(),
+            }
+        }
+        if total as usize > self.accumulator.partitions() {
+            let topic = &self.options.topic;
+            creation::grow_to(self.router, topic, total).await?;
+            self.accumulator.grow(total as usize);
+            print_error(&format!("extended topic {topic} to {total} partitions"));
+        }
+        Ok(())
     }
 
     /// Says where another run must continue.
@@ -298,9 +309,7 @@ impl<'a> Producer<'a> {
                 if self.expiry_ms.take_if(|expiry_ms| (0..*expiry_ms).contains(&record.timestamp)).is_some() {
                     print_error(&format!("line {number} is older than the topic's retention.ms, so such records can expire at once; raise that setting to keep them"));
                 }
-                let partition = partition.filter(|_| !self.options.repartition);
-                self.accumulator
-                    .add(number, record, self.options.partition.or(partition))
+                self.accumulator.add(number, record, self.options.partition_for(partition))
             });
             added.map_err(|why| AdminError::Refused(format!("line {number}: {why}")))?;
             self.next_line += 1;
@@ -310,75 +319,18 @@ impl<'a> Producer<'a> {
 
     /// Sends one request to each leader of a pending partition.
     async fn send_batches(&mut self) -> Result<(), Error> {
-        let router = self.router;
-        let mut requests = Vec::new();
-        let pending = self.accumulator.pending();
-        let lookup = Lookup::new(router, &self.options.topic, &pending);
-        for (leader, indexes) in lookup.by_leader().await? {
-            requests.push((To::Broker(leader), self.request(&indexes)?));
-        }
-        let responses = join_all(
-            requests
-                .iter()
-                .map(|(to, request)| router.send(*to, request)),
-        )
-        .await;
-        let results = requests
-            .iter()
-            .zip(responses)
-            .map(|((_, request), response)| {
-                let topics = response?.responses;
-                let sent = request
-                    .topic_data
-                    .iter()
-                    .flat_map(|topic| &topic.partition_data);
-                let each = sent.map(|sent| {
-                    let mut all = topics.iter().flat_map(|topic| &topic.partition_responses);
-                    let partition = all
-                        .find(|partition| partition.index == sent.index)
-                        .ok_or_else(incomplete)?;
-                    let records = self.accumulator.complete(sent.index, partition)?;
-                    self.progress
-                        .acknowledged
-                        .update(|count| count + records as u64);
-                    Ok(())
-                });
-                worst(each)
-            });
-        worst(results)
-    }
-
-    fn request(&mut self, indexes: &[i32]) -> Result<ProduceRequest, Error> {
-        let mut topic = TopicProduceData::default().with_name(string(&self.options.topic).into());
-        let mut bytes = 0;
-        for &index in indexes {
-            let batch = self.accumulator.batch(index)?;
-            bytes += batch.len();
-            topic.partition_data.push(
-                PartitionProduceData::default()
-                    .with_index(index)
-                    .with_records(Some(batch)),
-            );
-            if bytes >= REQUEST_BYTES {
-                break;
-            }
-        }
-        Ok(ProduceRequest::default()
-            .with_acks(ACKS_ALL)
-            .with_timeout_ms(REPLICATION_TIMEOUT_MS)
-            .with_topic_data(vec![topic]))
+        let round = Round::prepare(self.router, &self.options.topic, &mut self.accumulator).await?;
+        let acknowledged = &self.progress.acknowledged;
+        let count = |stored: Stored| acknowledged.update(|count| count + stored.records as u64);
+        round.send(self.router, &mut self.accumulator, count).await
     }
 }
 
-fn compression(text: &str) -> Result<Compression, &'static str> {
-    Ok(match text {
-        "none" => Compression::None,
-        "gzip" => Compression::Gzip,
-        "snappy" => Compression::Snappy,
-        "lz4" => Compression::Lz4,
-        "zstd" => Compression::Zstd,
-        _ => return Err("must be none, gzip, snappy, lz4 or zstd"),
-    })
+impl ProduceOptions {
+    /// Returns the partition of a line that names this one, or `None` if the key decides.
+    fn partition_for(&self, named: Option<i32>) -> Option<i32> {
+        self.partition.or(named.filter(|_| !self.repartition))
+    }
 }
 
 /// Splits at the first `=`, as kcat does, or at the first `:`, as rpk does.

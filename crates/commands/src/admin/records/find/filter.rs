@@ -60,6 +60,10 @@ impl Filter {
         self.encoded.as_ref()
     }
 
+    pub(crate) fn has_registry(&self) -> bool {
+        self.registry.is_some()
+    }
+
     /// Advances the cursor through a response. It stops at a record that the sink refuses, or for which
     /// the registry fails. Returns whether the sink has refused one.
     pub(in crate::admin::records) async fn read<'a>(

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use bytes::Bytes;
 use strandline_records::Record;
 use strandline_schemas::{Part, Texts};
+use strandline_types::Offset;
 
 use crate::admin::records::sink::{FetchSizes, PartitionName, Sink, memory_bytes};
 
@@ -96,6 +97,11 @@ impl<'a> Merge<'a> {
         Some((place, held))
     }
 
+    /// Returns the offset of the partition's first held record.
+    pub(super) fn first_offset(&self, place: PartitionName<'a>) -> Option<Offset> {
+        Some(self.lanes.get(&place)?.queue.front()?.record.offset)
+    }
+
     fn fits(&self, place: PartitionName<'a>, bytes: usize) -> bool {
         let own_bytes = self.lanes.get(&place).map_or(0, |lane| lane.bytes);
         let is_due = own_bytes == 0 && self.due == Some(place);
@@ -177,7 +183,6 @@ fn detached(record: &Record) -> Record {
 mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use strandline_types::Offset;
 
     use super::*;
 
