@@ -55,7 +55,7 @@ class TableTopic:
 
     def file_rows(self) -> list[Row]:
         query = f"FROM {table_readers.glob(self.files.bucket, self.name)}"
-        return rows_of(table_readers.connect(extensions=()).execute(query).to_arrow_table())
+        return rows_of(table_readers.connect(extensions=()).sql(query).to_arrow_table())
 
     def rows(self) -> list[Row]:
         """Waits until the table has all records."""
@@ -69,7 +69,7 @@ class TableTopic:
 
     def duckdb_rows(self, condition: str = "true") -> list[Row]:
         database = attach(table_readers.connect(extensions=("httpfs", "avro", "iceberg")), self.catalog)
-        return rows_of(database.execute(f"FROM lake.kafka.{self.name} WHERE {condition}").to_arrow_table())
+        return rows_of(database.sql(f"FROM lake.kafka.{self.name} WHERE {condition}").to_arrow_table())
 
     def readings(self) -> Iterator[list[Row]]:
         """Yields the rows of pyiceberg, of DuckDB with the catalogue, and of DuckDB with the files alone."""
@@ -83,7 +83,7 @@ class TableTopic:
         has_catalog = "--catalog" in options
         database = table_readers.connect(extensions=("httpfs", "avro", "iceberg") if has_catalog else ())
         query = self.commands.run(f"topics current-state {self.name} {options}").decode()
-        return list((attach(database, self.catalog) if has_catalog else database).execute(query).to_arrow_table().to_pylist())
+        return list((attach(database, self.catalog) if has_catalog else database).sql(query).to_arrow_table().to_pylist())
 
     def await_merges(self) -> None:
         """The topic needs a `merge_delay_ms` of 0, and rows of past days."""

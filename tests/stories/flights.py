@@ -16,10 +16,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import clouds  # noqa: E402
 import load  # noqa: E402
-import nycflights13  # noqa: E402
 from bucket_commands import BucketCommands, parsed, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer  # noqa: E402
+from flight_topic import flights_frame  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 
 PARTITIONS = 6
@@ -33,7 +33,7 @@ def rows():
 
     The key is the tail number or None. The value is the row as JSON. The timestamp is the scheduled hour in ms.
     """
-    table = nycflights13.flights
+    table = flights_frame()
     keys = table["tailnum"].astype(object).where(table["tailnum"].notna(), None)
     values = table.to_json(orient="records", lines=True).splitlines()
     epoch = {hour: int(datetime.datetime.fromisoformat(hour.replace("Z", "+00:00")).timestamp() * 1000) for hour in set(table["time_hour"])}
