@@ -220,7 +220,7 @@ def bill_items() -> dict[str, str]:
     def monthly(counter: str) -> str:
         return f"sum(rate({counter}[$__range])) * {SECONDS_PER_MONTH}"
 
-    return {"Records": priced("sum(strandline_tiered_bytes)", "bucket"),
+    return {"Records": priced("sum(strandline_tiered_bytes) + (sum(strandline_tiered_index_bytes) or vector(0))", "bucket"),
             "Tables": priced("sum(strandline_table_bytes)", "bucket"),
             "Requests": f"({monthly('strandline_topic_store_cost_total')} or vector(0))",
             "Provisioned disks": priced("sum(strandline_disk_provisioned_bytes)", "disk"),

@@ -32,7 +32,14 @@ impl TopicLabel {
 #[derive(Debug, Default)]
 struct TopicState {
     partitions: usize,
-    bytes: i64,
+    bytes: StoredBytes,
+}
+
+/// The size of what a partition or a topic has in the bucket.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct StoredBytes {
+    pub(crate) batches: i64,
+    pub(crate) runs: i64,
 }
 
 metric_set! {
@@ -46,7 +53,9 @@ metric_set! {
         pub cache_misses: Counter = "strandline_cache_misses_total",
         /// Bytes of batches in the bucket, by topic.
         pub tiered_bytes: Family<TopicLabel, Gauge> = "strandline_tiered_bytes",
-        /// Monthly fee for the tiered bytes, in the currency of the price list.
+        /// Bytes of the runs of search indexes in the bucket, by topic.
+        index_bytes: Family<TopicLabel, Gauge> = "strandline_tiered_index_bytes",
+        /// Monthly fee for the tiered batches and their index, in the currency of the price list.
         storage_cost: Family<TopicLabel, Gauge<f64, AtomicU64>> = "strandline_topic_storage_cost_per_month",
         /// Segments committed to the bucket.
         pub uploaded_segments: Family<TopicLabel, Counter> = "strandline_uploaded_segments_total",
@@ -87,14 +96,20 @@ impl TieringMetrics {
         open.entry(topic.to_owned()).or_default().partitions += 1;
     }
 
-    /// Adjusts a topic's tiered bytes by `change`.
-    pub(crate) fn count_bytes(&self, topic: &str, change: i64) {
+    /// Replaces one partition's share of a topic's bytes.
+    pub(crate) fn count_bytes(&self, topic: &str, before: StoredBytes, after: StoredBytes) {
         if let Some(open) = self.open.lock().get_mut(topic) {
-            open.bytes += change;
-            let gauge = self.tiered_bytes.get_or_create(&TopicLabel::of(topic));
-            gauge.set(open.bytes);
-            let cost = self.storage_cost.get_or_create(&TopicLabel::of(topic));
-            cost.set(open.bytes as f64 * self.byte_month_price);
+            let label = TopicLabel::of(topic);
+            let bytes = &mut open.bytes;
+            bytes.batches += after.batches - before.batches;
+            bytes.runs += after.runs - before.runs;
+            self.tiered_bytes.get_or_create(&label).set(bytes.batches);
+            // A topic without an index has no such series.
+            if after.runs != before.runs {
+                self.index_bytes.get_or_create(&label).set(bytes.runs);
+            }
+            let cost = (bytes.batches as f64 + bytes.runs as f64) * self.byte_month_price;
+            self.storage_cost.get_or_create(&label).set(cost);
         }
     }
 
@@ -111,6 +126,7 @@ impl TieringMetrics {
         all.remove(topic);
         let label = TopicLabel::of(topic);
         self.tiered_bytes.remove(&label);
+        self.index_bytes.remove(&label);
         self.storage_cost.remove(&label);
         self.uploaded_segments.remove(&label);
         self.uploaded_bytes.remove(&label);

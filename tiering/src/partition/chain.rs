@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 
+use parking_lot::Mutex;
 use strandline_bucket::Bucket;
 use strandline_types::LeaderEpoch;
 use uuid::Uuid;
@@ -15,7 +15,7 @@ use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
 use crate::manifest::chain::{Chain, ChainOptions, RecordsVersion, Verdict};
 use crate::manifest::{Manifest, ManifestView, SealedLists, SealedPointer, SegmentEntry};
-use crate::metrics::{TieringMetrics, TopicLabel};
+use crate::metrics::{StoredBytes, TieringMetrics, TopicLabel};
 use crate::shared::Shared;
 
 /// The metadata of a partition's cold tier. All other parts of a partition read and commit through it.
@@ -31,8 +31,8 @@ pub struct PartitionChain {
     max_pending_deletes: usize,
     writer_id: Uuid,
     manifests: Chain,
-    /// This partition's contribution to the topic's gauge of tiered bytes.
-    counted_bytes: AtomicI64,
+    /// This partition's contribution to the topic's gauges of tiered bytes.
+    counted_bytes: Mutex<StoredBytes>,
     _account: Account,
 }
 
@@ -64,7 +64,7 @@ impl PartitionChain {
             max_pending_deletes: shared.max_pending_deletes,
             writer_id: shared.writer_id,
             manifests,
-            counted_bytes: AtomicI64::new(0),
+            counted_bytes: Mutex::default(),
             _account: account,
         };
         chain.metrics.opened(&chain.id.topic);
@@ -231,23 +231,25 @@ impl PartitionChain {
 
     fn count_bytes(&self) {
         let manifest = self.manifests.manifest();
-        let bytes = if manifest.deleted {
-            0
-        } else {
-            manifest.log_bytes()
-        };
-        self.set_counted(i64::try_from(bytes).unwrap_or(i64::MAX));
+        let signed = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
+        self.set_counted(match manifest.deleted {
+            true => StoredBytes::default(),
+            false => StoredBytes {
+                batches: signed(manifest.log_bytes()),
+                runs: signed(manifest.index_bytes()),
+            },
+        });
     }
 
-    fn set_counted(&self, bytes: i64) {
-        let before = self.counted_bytes.swap(bytes, Ordering::AcqRel);
-        self.metrics.count_bytes(&self.id.topic, bytes - before);
+    fn set_counted(&self, bytes: StoredBytes) {
+        let before = std::mem::replace(&mut *self.counted_bytes.lock(), bytes);
+        self.metrics.count_bytes(&self.id.topic, before, bytes);
     }
 }
 
 impl Drop for PartitionChain {
     fn drop(&mut self) {
-        self.set_counted(0);
+        self.set_counted(StoredBytes::default());
         self.metrics.closed(&self.id.topic);
     }
 }
