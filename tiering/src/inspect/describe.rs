@@ -38,6 +38,10 @@ pub struct StoredPartition {
     pub is_deleted: bool,
     /// The ranges from the log start offset on, oldest first.
     pub ranges: Vec<StoredRange>,
+    /// Number of runs of its index.
+    pub runs: u64,
+    /// Total size of those runs.
+    pub index_bytes: u64,
 }
 
 /// Consecutive segments, or a recorded gap.
@@ -149,6 +153,8 @@ fn describe(found: &FoundPartition, snapshot: &Snapshot, is_per_segment: bool) -
         partition: found.partition,
         is_deleted: snapshot.manifest.deleted,
         ranges,
+        runs: snapshot.manifest.runs().len() as u64,
+        index_bytes: snapshot.manifest.index_bytes(),
     }
 }
 

@@ -85,6 +85,12 @@ pub(super) fn topic(name: &str, url: &str, topic: &StoredTopic) -> String {
             size(bytes)
         ));
         lines.push(table(COLUMNS, partitions.iter().flat_map(rows)));
+        let runs: u64 = partitions.iter().map(|partition| partition.runs).sum();
+        if runs > 0 {
+            let bytes = partitions.iter().map(|partition| partition.index_bytes);
+            let bytes = size(bytes.fold(0, u64::saturating_add));
+            lines.push(format!("Its index adds {bytes} in {}.", count(runs, "run")));
+        }
         lines.push(String::new());
     }
     lines.extend(findings(&topic.findings));
