@@ -66,7 +66,7 @@ impl Source {
     pub(super) fn has_index(&self, search: &Search) -> bool {
         match self {
             Self::Hosted(partition) => search.is_served(partition),
-            Self::Replayed(..) => false,
+            Self::Replayed(_, view) => view.has_index(|fields| search.term_groups(fields)),
         }
     }
 
@@ -78,7 +78,10 @@ impl Source {
     ) -> Vec<Range<Offset>> {
         match self {
             Self::Hosted(partition) => search.candidates(partition, offsets).await,
-            Self::Replayed(..) => vec![offsets],
+            Self::Replayed(_, view) => {
+                let query = |fields: &_| search.term_groups(fields);
+                view.candidates(offsets, query).await
+            }
         }
     }
 }
