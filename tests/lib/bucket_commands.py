@@ -55,6 +55,11 @@ def segment_keys(keys):
     return {key for key in keys if re.search(r"/\d{20}-\d{10}-[^/]+$", key)}
 
 
+def run_keys(keys):
+    """Returns the keys that name runs of an index."""
+    return {key for key in keys if re.search(r"/\d+/runs/[^/]+$", key)}
+
+
 def parsed(done, code=0):
     """Checks the exit code of a command and returns its JSON output."""
     require(done.returncode == code and done.stdout, f"exit code {done.returncode}, expected {code}:\n{done.stdout}{done.stderr}")

@@ -30,9 +30,9 @@ class Exchange(NamedTuple):
 class IndexedBucket(Bucket):
     """Keeps its keys sorted, so that a listing costs only its page. Objects from `add` can share their parts."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._keys: list[str] = []
+    def __init__(self, objects: Mapping[str, Stored] | None = None) -> None:
+        super().__init__(objects)
+        self._keys = sorted(self._objects)
         self._parts: dict[str, Parts] = {}
 
     def __contains__(self, key: str) -> bool:
@@ -84,8 +84,8 @@ class IndexedBucket(Bucket):
 
 
 class CountingStore(FaultyStore):
-    def __init__(self) -> None:
-        self.bucket = IndexedBucket()
+    def __init__(self, objects: Mapping[str, Stored] | None = None) -> None:
+        self.bucket = IndexedBucket(objects)
         super().__init__(self.bucket)
         self.exchanges: list[Exchange] = []
         self.latency_s = 0.0

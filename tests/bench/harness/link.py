@@ -34,6 +34,10 @@ class Link:
         file.write(data)
         file.flush()
 
+    def serve_file(self, path, file):
+        """Like `keep_copy`, for an object that a file has already."""
+        self.copies[path.encode()] = open(file, "rb", buffering=0)
+
     def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()

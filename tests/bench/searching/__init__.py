@@ -1,0 +1,1 @@
+"""The parts of the benchmark of searches. See docs/benchmarks/searches.md."""
