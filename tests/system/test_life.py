@@ -13,7 +13,7 @@ TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table",
 CLIENTS = ("transactions", "groups", "queues")
 SHORT = [
     (
-        ("three_replicas", *TOPICS, *CLIENTS, "replay", *TABLE_SERVICES),
+        ("three_replicas", *TOPICS, *CLIENTS, "replay", *TABLE_SERVICES, "index"),
         ("switch_replication_path", "store_outage", "rebuild", "hours_pass"),
     ),
     (
@@ -49,6 +49,26 @@ def test_a_short_history_keeps_all_promises(seed):
     outcome = check(History(seed, Mix(features, 10), (tuple(Step(name, seed) for name in actions),)))
     assert outcome.actions == sorted(actions)
     assert outcome.replayed > 0
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("layout", "episodes"),
+    [
+        ("one_broker", (("flip_in_run", "copy_topic"), ("change_index", "rebuild"))),
+        pytest.param(
+            "three_replicas",
+            (("missing_run", "delete_and_undelete"), ("unclean_election",)),
+            marks=pytest.mark.long(reason="rare: lost runs, and a rewind"),
+        ),
+    ],
+    ids=["one_broker", "three_replicas"],
+)
+def test_a_search_equals_a_scan(layout, episodes):
+    mix = Mix((layout, "compaction", "recompression", "transactions", "replay", "index"), 10)
+    outcome = check(History(0, mix, tuple(tuple(Step(name, 1) for name in episode) for episode in episodes)))
+    assert outcome.actions == sorted(name for episode in episodes for name in episode)
+    assert outcome.run_reads > 0
 
 
 @pytest.mark.timeout(900)

@@ -13,7 +13,7 @@ from life.audit import segments
 from life.history import History, draw
 from life.known import Known, Observed
 from life.mix import DAY
-from life.oracle import consumers, records, repairs, space, state, transactions
+from life.oracle import consumers, records, repairs, searches, space, state, transactions
 from life.oracle.facts import NEVER, Content, Place, Risk, Topic, Transaction, View, Write
 from life.oracle.ledger import Ledger
 from life.runner import shortest
@@ -287,3 +287,56 @@ def test_the_list_of_repairs_has_the_present_messages_and_actions():
 def test_a_warning_may_come_for_each_partition_but_not_in_a_flood():
     assert rules(repairs.judge_floods("node-1", [log_line("waiting", f"orders-{at}") for at in range(500)])) == []
     assert rules(repairs.judge_floods("node-1", 100 * [log_line("waiting")])) == ["log_flood"]
+
+
+def has_key_a(content):
+    return content.key == b"a"
+
+
+@pytest.mark.parametrize(
+    ("found", "kept", "expected"),
+    [
+        ([0, 2], [0, 1, 2, 3], []),
+        ([0, 2, 4], [0, 1, 2, 3], []),
+        ([2], [0, 1, 2, 3], ["search_misses"]),
+        ([2], [1, 2, 3], []),
+        ([0, 1, 2], [0, 1, 2, 3], ["search_exceeds"]),
+        ([0, 2, 2], [0, 1, 2, 3], ["search_exceeds"]),
+        ([0, 2, 3], [0, 1, 2, 3], ["search_exceeds"]),
+    ],
+)
+def test_a_search_finds_the_committed_matches_that_stay(found, kept, expected):
+    ledger = written("abaa")
+    before = served(ledger, range(4), aborted={3})
+    assert rules(searches.judge(searches.Search(("--key", "a"), has_key_a), found, before, served(ledger, kept))) == expected
+
+
+@pytest.mark.parametrize(
+    ("copied", "kept", "expected"),
+    [
+        ([0, 2], [0, 1, 2, 3], []),
+        ([2], [1, 2, 3], []),
+        ([2], [0, 1, 2, 3], ["topic_copy_lacks"]),
+        ([0, 0, 2], [0, 1, 2, 3], ["topic_copy_exceeds"]),
+        ([2, 0], [0, 1, 2, 3], ["topic_copy_exceeds"]),
+        ([0, 1, 2], [0, 1, 2, 3], ["topic_copy_exceeds"]),
+        ([0, 2, 3], [0, 1, 2, 3], ["topic_copy_exceeds"]),
+    ],
+)
+def test_a_copy_has_each_committed_match_once_and_in_order(copied, kept, expected):
+    ledger = written("abaa")
+    before, after = served(ledger, range(4), aborted={3}), served(ledger, kept, aborted={3})
+    assert rules(searches.judge_copy([ledger.writes[at].content for at in copied], has_key_a, before, after)) == expected
+
+
+@pytest.mark.parametrize(
+    ("segments", "unwanted", "days", "expected"),
+    [
+        (["t/0/segment"], [], 100, []),
+        (["t/1/segment"], [], 8, []),
+        (["t/1/segment"], [], 10, ["run_stays"]),
+        (["t/0/segment"], ["t/0/runs/1"], 10, ["run_stays"]),
+    ],
+)
+def test_a_run_goes_with_its_records_and_its_setting(segments, unwanted, days, expected):
+    assert rules(space.judge_runs({"t/0/runs/1": 0}, segments, unwanted, days * DAY)) == expected

@@ -10,7 +10,8 @@ from life.actions import ACTIONS
 from life.mix import FEATURES, LAYOUTS, Mix
 
 EPISODES = 2
-MAIN_JOB = ("three_replicas", "compaction", "erasure", "recompression", "table", "transactions", "groups", "librdkafka", "replay")
+MAIN_TOPICS = ("compaction", "erasure", "recompression", "table", "index")
+MAIN_JOB = ("three_replicas", *MAIN_TOPICS, "transactions", "groups", "librdkafka", "replay")
 MILD_ACTIONS = ("crash", "rolling_restart", "store_outage", "flaky_store", "emptied_disk", "drain", "short_lived_producers")
 
 

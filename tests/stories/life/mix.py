@@ -7,6 +7,10 @@ HOUR, DAY = 3600, 86_400
 EVENTS, STATE, ERASED, LOCAL, PACKED, ROWS, BRIEF = "events", "state", "erased", "local", "packed", "rows", "brief"
 CHANGES, WIDE, WIDE_STATE = "changes", "wide", "wide-state"
 POWER, LARGE = "power_cuts", "many_partitions"
+INDEX, INDEX_SETTING = "index", "strandline.index"
+# The second version of the Avro schema has this field too.
+INDEXED_FIELD = "added"
+ALL_FIELDS = ("key", "header:number", f"value:{INDEXED_FIELD}")
 WIDE_PARTITIONS = {WIDE: 200, WIDE_STATE: 40}
 IMPORTED = ("imported-events", "imported-state")
 DEAD_LETTERS = "dlq.jobs"
@@ -28,7 +32,7 @@ WIDE_TOPICS: dict[str, dict[str, object]] = {WIDE: {}, WIDE_STATE: {**COMPACT, "
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")
 # These change the topic of the feature "table", so they need it.
 TABLE_SERVICES = ("iceberg", "registry")
-OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks", "short_segments", *TABLE_SERVICES, POWER)
+OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks", "short_segments", *TABLE_SERVICES, POWER, INDEX)
 LAYOUTS = ("one_broker", "one_replica", "three_replicas")
 FEATURES = (*LAYOUTS, *OPTIONAL, LARGE)
 
@@ -85,6 +89,8 @@ class Mix:
             topics[name]["strandline.table.iceberg.enable"] = "true"
         for name in topics.keys() & {EVENTS, PACKED, ROWS} if self.has("short_segments") else ():
             topics[name]["segment.ms"] = 1000
+        for settings in topics.values() if self.has(INDEX) else ():
+            settings[INDEX_SETTING] = ",".join(ALL_FIELDS)
         if self.has("registry"):
             topics[ROWS]["strandline.table.value"] = "registry"
         return topics

@@ -4,7 +4,7 @@ import json
 import subprocess
 import tempfile
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 import wire
@@ -30,13 +30,19 @@ class Operator:
     def client(self, timeout_s: float = 3) -> Client:
         return Client([node.bootstrap for node in self.site.brokers], timeout_s=timeout_s)
 
-    def execute(self, words: Sequence[object], rest: Sequence[str], launcher: Sequence[str] = ()) -> Done:
+    def execute(
+        self,
+        words: Sequence[object],
+        rest: Sequence[str],
+        launcher: Sequence[str] = (),
+        kill_if: Callable[[], bool] = bool,
+    ) -> Done:
         """Runs the program once. Its timeouts do not leap."""
         line, env = [*launcher, binary(), *map(str, words), *rest], self.site.brokers[0].env
         with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
             process = subprocess.Popen(line, env=env, stdin=subprocess.DEVNULL, stdout=out, stderr=errors)
             for _ in self.waits.attempts(self.waits.limit_s):
-                if process.poll() is not None:
+                if process.poll() is not None or kill_if():
                     break
             process.kill()
             out.seek(0), errors.seek(0)

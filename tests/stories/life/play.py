@@ -101,6 +101,7 @@ def main(home: Path, history: History, limit_s: float) -> None:
         "dropped_batches": stage.ledger.dropped_batches,
         "lost": lost,
         "torn": stage.ledger.torn,
+        "run_reads": stage.ledger.run_reads,
         "repairs": journal.repairs,
     }
     if findings:

@@ -22,6 +22,8 @@ def describe(outcome: Outcome, is_strict: bool = False) -> str:
         dropped = " + ".join(map(str, outcome.dropped_batches))
         lost = f"{outcome.lost} acknowledged records are lost, and {outcome.torn} torn transactions are listed"
         lines.append(f"power cuts took {dropped} unflushed batches from the disks; {lost}")
+    if outcome.run_reads:
+        lines.append(f"the searches have read runs {outcome.run_reads} times")
     if outcome.repairs:
         lines.append(f"repairs: {', '.join(f'{count} {name}' for name, count in sorted(outcome.repairs.items()))}")
     lines += [f"{name}: {early:.0f}, later {late:.0f}" for name, (early, late) in outcome.levels.items()]

@@ -39,6 +39,8 @@ class Outcome:
     lost: int = 0
     """The acknowledged records that went with all their copies."""
     torn: int = 0
+    run_reads: int = 0
+    """The downloads of runs during the audits' searches."""
     repairs: dict[str, int] = field(default_factory=dict)
     levels: dict[str, tuple[float, float]] = field(default_factory=dict)
 

@@ -21,6 +21,7 @@ OBJECT_KINDS = {
     "piece": "/recovery/.*/objects/",
     "manifest": "/manifest/|/sealed/",
     "table": "/tables/",
+    "run": "/runs/",
     "segment": r"/\d{20}-\d{10}-",
     "other": "",
 }
@@ -50,6 +51,11 @@ def file_kind(name: str) -> str:
     return "internal" if folders[0].startswith("__") else suffix if suffix in LOG_KINDS else "checkpoint"
 
 
+def flipped(chance: random.Random, data: bytes) -> bytes:
+    at = chance.randrange(len(data))
+    return data[:at] + bytes([data[at] ^ 1 << chance.randrange(8)]) + data[at + 1 :]
+
+
 def damage_object(turn: Turn, change: Callable[[bytes], bytes | None]) -> None:
     """The operator later restores the object from an earlier version, as the manual says."""
     bucket = turn.site.bucket
@@ -74,11 +80,7 @@ def missing_object(turn: Turn) -> None:
 
 @action(OBJECTS, weight=2)
 def flip_in_object(turn: Turn) -> None:
-    def flipped(data: bytes) -> bytes:
-        at = turn.chance.randrange(len(data))
-        return data[:at] + bytes([data[at] ^ 1 << turn.chance.randrange(8)]) + data[at + 1 :]
-
-    damage_object(turn, flipped)
+    damage_object(turn, lambda data: flipped(turn.chance, data))
 
 
 @action(MACHINES, OBJECTS, weight=2)

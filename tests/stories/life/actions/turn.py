@@ -74,9 +74,12 @@ class Turn:
         if not self.episode_claims(TOPICS):
             probe(self.stage, has_healthy_brokers=not self.episode_claims(MACHINES))
 
+    def claims_any(self, *claims: str) -> bool:
+        return not ACTIONS[self.name].claims.isdisjoint(claims)
+
     def episode_claims(self, *claims: str) -> bool:
         """Returns whether an action of this episode has one of these claims."""
-        return any(ACTIONS[turn.name].claims.intersection(claims) for turn in self.episode)
+        return any(turn.claims_any(*claims) for turn in self.episode)
 
     def stop(self, node: Node) -> None:
         node.ask_to_stop()

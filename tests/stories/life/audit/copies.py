@@ -6,6 +6,7 @@ from functools import partial
 
 import wire
 from checks import require
+from life.audit import searches
 from life.audit.logs import Views, read_whole, together
 from life.clients import reading
 from life.clients.protocol import TOPIC_DENIED, Client, Refused
@@ -64,10 +65,12 @@ def exported(stage: Stage, views: Views) -> list[View]:
 def check_copy(stage: Stage, node: Node, views: Views) -> list[View]:
     """A cut was taken after the views, so the node must have all their records."""
     check_access(stage, node)
-    return together(
+    served = together(
         partial(read_whole, stage, Client([node.bootstrap]), node.name, it.place, it.as_of_at, None)
         for it in exported(stage, views)
     )
+    searches.check(stage, served, node.bootstrap, 1)
+    return served
 
 
 def check_replay(stage: Stage, views: Views) -> None:

@@ -5,11 +5,11 @@ import time
 from functools import partial
 
 import wire
-from life.audit import complaints, copies, logs, stored, tables
+from life.audit import complaints, copies, logs, searches, stored, tables
 from life.audit.logs import Views
 from life.clients import fleet, librdkafka, reading
 from life.clients.protocol import RETRIABLE
-from life.mix import CHANGES, DAY, HOUR, ROWS
+from life.mix import CHANGES, DAY, HOUR, INDEX, ROWS
 from life.oracle import records
 from life.oracle.facts import NEVER, Finding, Place, View
 from life.stage import Stage
@@ -18,6 +18,8 @@ from life.waits import Unmet
 # Less than a day, after which brokers forget a producer, and an import fears for its tombstones.
 LEAP_S = 22 * HOUR
 UPLOADS_S = 15
+# A quiet partition waits a day for its upload, and a day for its run.
+INDEXED_AFTER_S = 3 * DAY
 SWEEP_DAYS, MAX_EXTRA_DAYS = 7, 12
 
 
@@ -36,6 +38,9 @@ def audit(stage: Stage) -> Views:
         if place.topic in (ROWS, CHANGES):
             tables.check_table(stage, views[place], end)
     logs.check_consumers(stage, views, positions)
+    searches.check(stage, views.values(), stage.site.bootstrap, 3 if stage.mix.has(INDEX) else 1)
+    # The searches have shown the leaders which runs are missing.
+    searches.await_runs(stage, views.values(), INDEXED_AFTER_S)
     for node in stage.site.brokers:
         copies.check_access(stage, node)
     if stage.mix.has("replay"):

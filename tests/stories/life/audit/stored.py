@@ -10,6 +10,7 @@ from pathlib import Path
 
 import zstandard
 
+from life.audit import searches
 from life.audit.tables import CACHED_OBJECTS, rows_of
 from life.clients.payloads import MARK
 from life.oracle import space
@@ -36,9 +37,8 @@ def check_bucket(stage: Stage) -> None:
     now = time.time()
 
     def judge() -> list[Finding]:
-        return space.judge_bucket(
-            stage.ledger, {key: values_in(it.data) for key, it in stage.site.bucket.snapshot().items()}, now
-        )
+        values = {key: values_in(it.data) for key, it in stage.site.bucket.snapshot().items()}
+        return space.judge_bucket(stage.ledger, values, now) + searches.judge_stored_runs(stage)
 
     # The sweep of the recovery catalogue is hourly.
     stage.waits.until_right(judge, leap_s=3700)

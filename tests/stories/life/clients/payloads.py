@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from life import avro
-from life.mix import CHANGES
+from life.mix import CHANGES, INDEXED_FIELD
 from life.oracle.facts import Content, Place, Transaction, Write
 from life.oracle.ledger import Ledger
 from life.oracle.state import DROPPED, OMITTED, Row, without_nulls
@@ -22,6 +22,14 @@ MARK = re.compile(rb"<value (\d+)>")
 KEYS, ACTIVE_KEYS, RECORDS_PER_KEY = 60, 4, 4
 # After these, the change events drop a column, and some producers of Avro add one.
 RECORDS_BEFORE_CHANGE = 10
+# One value in this many is no JSON. It makes its slice a candidate for each condition, so it must be rare.
+UNDECODABLE_PERIOD = 200
+
+
+class Value(NamedTuple):
+    data: bytes | None
+    field: int | None = None
+    is_undecodable: bool = False
 
 
 class Payload(NamedTuple):
@@ -57,15 +65,24 @@ class Payloads:
         self.counts[place] += 1
         key = b"key-%d" % ((self.counts[place] // RECORDS_PER_KEY + self.chance.randrange(ACTIVE_KEYS)) % KEYS)
         is_tombstone = self.ledger.topics[place.topic].is_compacted and self.chance.random() < 0.25
-        value = None if is_tombstone else (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".")
-        if value and place.topic == CHANGES:
-            row = {"text": value.decode("latin-1"), "large": OMITTED if number % 2 else str(number)}
-            value = change_event({**row, DROPPED: "old" if self.counts[place] <= RECORDS_BEFORE_CHANGE else None})
-        elif value and self.ledger.topics[place.topic].has_schemas:
-            is_new = self.counts[place] > RECORDS_BEFORE_CHANGE and number % 2
-            added = {"added": number, "at": time.time_ns()} if is_new else {}
-            value = avro.encode({"text": value.decode("latin-1"), "note": "a note", **added})
-        content = content_of(key, value, int((time.time() - age_s) * 1000), [(HEADER, b"%d" % number)])
+        value = Value(None) if is_tombstone else self._value(place, number, size, is_noise)
+        content = content_of(key, value.data, int((time.time() - age_s) * 1000), [(HEADER, b"%d" % number)])
         write = Write(place, content, time.monotonic(), transaction, age_s=age_s)
+        write.field = value.field
+        write.is_undecodable = value.is_undecodable
         self.ledger.add(write)
-        return Payload(write, value)
+        return Payload(write, value.data)
+
+    def _value(self, place: Place, number: int, size: int, is_noise: bool) -> Value:
+        text = (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".").decode("latin-1")
+        is_changed = self.counts[place] > RECORDS_BEFORE_CHANGE
+        field = number if number % 2 else None
+        if place.topic == CHANGES:
+            row = {"text": text, "large": OMITTED if number % 2 else str(number), DROPPED: None if is_changed else "old"}
+            return Value(change_event(row))
+        if self.ledger.topics[place.topic].has_schemas:
+            added = {INDEXED_FIELD: field, "at": time.time_ns()} if is_changed and field else {}
+            return Value(avro.encode({"text": text, "note": "a note", **added}), added.get(INDEXED_FIELD))
+        if is_noise or number % UNDECODABLE_PERIOD == 0:
+            return Value(text.encode("latin-1"), is_undecodable=True)
+        return Value(json.dumps({"text": text, INDEXED_FIELD: field}).encode(), field)

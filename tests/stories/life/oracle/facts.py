@@ -79,6 +79,9 @@ class Write:
     """When its topic was deleted for good."""
     age_s: float = 0
     """How old its timestamp was when it was sent."""
+    field: int | None = None
+    """What a condition on the indexed field sees in its value."""
+    is_undecodable: bool = False
 
     @property
     def time(self) -> float:

@@ -26,6 +26,8 @@ class Ledger:
     """For each power cut, the batches that it has taken from the disks."""
     torn: int = 0
     """The transactions that power cuts have torn, and that the brokers have listed."""
+    run_reads: int = 0
+    """The downloads of runs during the audits' searches."""
     _by_place: dict[Place, list[Write]] = field(default_factory=lambda: defaultdict(list))
 
     def add(self, write: Write) -> None:

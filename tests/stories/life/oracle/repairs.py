@@ -11,6 +11,7 @@ from life.oracle.facts import Finding
 POWER_CUT = "power_cut"
 DISK_DAMAGE = "flip_in_file|flip_in_header"
 OBJECT_DAMAGE = "missing_object|flip_in_object|returning_manifests"
+RUN_DAMAGE = "missing_run|flip_in_run"
 OLD_METADATA = "forget_|recover_metadata"
 REBUILD = r"rebuild|lost_commit|flip_in_\w+:only_copy"
 UNDELETE = "delete_and_undelete|undelete_copy|forget_undelete"
@@ -22,7 +23,7 @@ ALL_COPIES = rf"\w+:only_copy|\w+:only_log|all_logs_|two_logs_emptied|unclean_el
 KILL = f"crash|unclean_election|returning_manifests|{POWER_CUT}|{DISK_DAMAGE}|{NEW_DISK}"
 STOP = (
     "freeze|rolling_restart|long_absence|drain|differing_file|switch_default_tiering|without_cold_tier|remove_needed_voter|"
-    f"registry_reset|omit_authorizer|two_replicas|expired_bucket_id|{OLD_METADATA}|{KILL}"
+    f"registry_reset|omit_authorizer|two_replicas|expired_bucket_id|{RUN_DAMAGE}|{OLD_METADATA}|{KILL}"
 )
 NO_STORE = "store_outage|flaky_store|lost_commit"
 NEW_LEADER = f"{STOP}|{NO_STORE}|{OBJECT_DAMAGE}|burst"
@@ -67,6 +68,7 @@ REPAIRS = (
         "repairing a damaged",
         "the offset index does not match",
     ),
+    repair("replaced run", f"{RUN_DAMAGE}|{OBJECT_DAMAGE}", "a run of the index is damaged"),
     repair(
         "repaired object",
         OBJECT_DAMAGE,
@@ -139,7 +141,7 @@ SUSPECT = re.compile(
 # Damage explains only the repairs of its own topic.
 WITHIN_TOPIC = {"repaired file"}
 # These may follow from an earlier episode too.
-LASTING = {"stray directories"}
+LASTING = {"stray directories", "replaced run"}
 LINE = re.compile(r"(\S+)\.\d+Z +(INFO|WARN|ERROR) \S+ (.*?)(?= \w+=|$)(.*)")
 TOPIC = re.compile(r" (?:partition=(\S+)-\d+|topic=(\S+))(?= |$)")
 MAX_REPEATS_PER_S = 50

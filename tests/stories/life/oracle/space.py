@@ -9,7 +9,7 @@ from life.mix import DAY
 from life.oracle.facts import NEVER, UNDO_WINDOW_S, Finding, Place, Write
 from life.oracle.ledger import Ledger
 
-SEGMENT_S, UPLOAD_DELAY_S = 7 * DAY, DAY
+SEGMENT_S, UPLOAD_DELAY_S, SWEEP_S = 7 * DAY, DAY, 7 * DAY
 # A leap can pass a deadline by almost a day, and the delay before the deletion starts only then.
 LEAPS_S = 2 * DAY
 TOLERANCE = 1.15
@@ -72,6 +72,17 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
         Finding(rule, topic, f"values of {topic} are {max(keys.values()):.1f} days overdue in {len(keys)} objects: {min(keys)}")
         for (rule, topic), keys in late.items()
     ]
+
+
+def judge_runs(runs: Mapping[str, float], segments: Collection[str], unwanted: Collection[str], now: float) -> list[Finding]:
+    """A run has the hashes of values, so it must go with its partition's last records, and with its topic's setting.
+
+    `runs` has the times of their uploads. One that no manifest lists waits for the next sweep.
+    """
+    with_records = {key.rpartition("/")[0] for key in segments}
+    useless = (key for key in runs if key in unwanted or key.partition("/runs/")[0] not in with_records)
+    late = [key for key in useless if now > runs[key] + SWEEP_S + LEAPS_S]
+    return [Finding("run_stays", None, f"{len(late)} runs have no use, such as {min(late)}")] if late else []
 
 
 def levels(samples: Sequence[Sample], retention_days: int) -> dict[str, tuple[float, float]]:

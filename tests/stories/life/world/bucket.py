@@ -62,11 +62,12 @@ class Bucket:
         with self._lock:
             return dict(self._objects)
 
-    def damage(self, key: str, data: bytes | None) -> None:
-        """Changes an object's bytes, or removes it for None. The bucket keeps the intact version for `repair`."""
+    def damage(self, key: str, data: bytes | None, is_final: bool = False) -> None:
+        """Changes an object's bytes, or removes it for None. Unless that is final, `repair` brings the intact version back."""
         with self._lock:
             if intact := self._objects.pop(key, None):
-                self._intact[key] = intact
+                if not is_final:
+                    self._intact[key] = intact
                 self.ever_damaged.add(key)
                 if data is not None:
                     self._objects[key] = intact._replace(data=data)

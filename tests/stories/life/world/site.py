@@ -73,6 +73,9 @@ class Site:
     def bootstrap(self) -> str:
         return ",".join(node.bootstrap for node in self.brokers)
 
+    def run_reads(self) -> int:
+        return sum(node.path.run_reads for node in self.processes)
+
     def logged(self, *parts: str) -> list[str]:
         return [line for node in self.processes if node.process for line in node.logged(*parts)]
 

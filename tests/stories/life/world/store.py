@@ -17,6 +17,7 @@ class StorePath(FaultyStore):
     def __init__(self, bucket: Bucket, seed: int) -> None:
         super().__init__(bucket, seed, hang_s=3)
         self.bucket, self.count, self.writes = bucket, 0, 0
+        self.run_reads = 0
         self.changed: set[str] = set()
         """The keys that it has written or deleted."""
         self.heal()
@@ -31,6 +32,7 @@ class StorePath(FaultyStore):
         is_read = request.method in ("GET", "HEAD")
         with self.lock:
             self.count, self.writes = self.count + 1, self.writes + (not is_read)
+            self.run_reads += is_read and "/runs/" in request.key
         if self.hook:
             self.hook(request)
         time.sleep(self.latency_s * self.chance.uniform(0.5, 1.5))
