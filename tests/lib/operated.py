@@ -17,7 +17,7 @@ import wire
 from admin_commands import AdminCommands
 from broker import inherited
 from bucket_commands import segment_keys
-from checks import require, wait_until
+from checks import equal, require, wait_until
 from cluster import RACK_AWARE, Cluster, Node
 from s3_server import S3Server
 
@@ -45,6 +45,9 @@ SHORT_WAITS = {
 WARM = {"strandline.tier.max.delay.ms": 200}
 COLD = {**WARM, "local.retention.ms": 1}
 LOCAL = {"remote.storage.enable": "false"}
+INDEXED = {"strandline.index": "key"}
+# Tiered records of this age get a run at once.
+RUN_AGE_MS = 2 * DAY_MS
 COMPACTED = {"cleanup.policy": "compact"}
 QUICKLY_COMPACTED = {**COMPACTED, "segment.ms": 200, "delete.retention.ms": 200, "min.cleanable.dirty.ratio": 0.01}
 EXPECTED_AFTER_LOST_LOGS = (
@@ -304,6 +307,16 @@ class Operated:
 
         return eventually(attempt, f"a read of {topic}")[0]
 
+    def check_search(self, topic: str, records: Records, *offsets: int) -> None:
+        """Searches for the keys at these offsets, or of the first, the middle and the last record. `records` must be all.
+
+        Each key has its own search, because any match makes the rest of its slice a candidate.
+        """
+        known = sorted(records)
+        for key in {records[at][0] or b"" for at in offsets or (known[0], known[len(known) // 2], known[-1])}:
+            found = succeeded(self.command("consume", topic, "--key", key.decode(), "--format", "%o "))
+            equal(list(map(int, found.split())), [at for at in known if records[at][0] == key], f"the offsets of {key!r}")
+
     def _ask_coordinator(self, group: str, api: str, request: Mapping[str, object]) -> Any:
         def attempt() -> Any:
             found = self.call("FindCoordinator", 3, {"Key": group})
@@ -366,6 +379,13 @@ class Operated:
         self.await_cold(topic)
         return records
 
+    def indexed_history(self, topic: str, settings: Settings | None = None, age_ms: int = RUN_AGE_MS) -> Records:
+        """Like `history`, with a run of the keys. No other topic may be getting one."""
+        earlier = self.runs()
+        records = self.history(topic, {**INDEXED, **(settings or {})}, age_ms)
+        eventually(lambda: self.runs() - earlier, f"a run of {topic}")
+        return records
+
     # The bucket
 
     def objects(self, pattern: str) -> list[Path]:
@@ -374,6 +394,9 @@ class Operated:
 
     def segment_objects(self) -> set[Path]:
         return {Path(key) for key in segment_keys(map(str, self.cluster.bucket.rglob("*")))}
+
+    def runs(self) -> set[Path]:
+        return set(self.objects("runs/*"))
 
     def objects_with(self, data: bytes) -> list[Path]:
         """Returns the objects that contain these bytes. Raises if the broker deletes one during the search."""

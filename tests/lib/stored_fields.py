@@ -6,7 +6,7 @@ from pathlib import Path
 
 import load
 from changelog import Changelog
-from operated import LIMIT_S, Operated, Records, eventually, numbered
+from operated import INDEXED, LIMIT_S, Operated, Records, eventually, numbered
 
 Place = Callable[[bytes], int]
 """Finds a byte of a field."""
@@ -119,7 +119,7 @@ def fill(site: Operated, topics: Iterable[str]) -> Records:
     """Creates topics with a closed segment that has an aborted and a committed transaction. Returns the records of each."""
     topics, written = list(topics), dict[int, tuple[bytes | None, bytes | None]]()
     for topic in topics:
-        site.create(topic, ON_DISK)
+        site.create(topic, {**ON_DISK, **INDEXED})
         written |= site.write(topic, numbered("first", 3))
     producer = load.producer(site.bootstrap, transactional_id="filler")
     producer.init_transactions(LIMIT_S)

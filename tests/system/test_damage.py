@@ -11,7 +11,9 @@ from console_api import Api
 from operated import COLD, LOCAL, decode, eventually, numbered
 from stored_fields import FILES, MANIFEST, ON_DISK, SEGMENT_OBJECT, UPLOADING, at, committed, fill, flip, in_batch, in_footer
 
-pytestmark = pytest.mark.expected_lines("(?i)damaged|corrupt|rebuil|missing|checksum|index does not match|truncated the log")
+pytestmark = pytest.mark.expected_lines(
+    "(?i)damaged|corrupt|rebuil|missing|checksum|index does not match|truncated the log", "the search index is paused"
+)
 
 SCRUBBING = {"strandline.tier.scrub.interval.ms": 1000}
 NO_CUTS = {"strandline.recovery.interval.ms": 0}
@@ -27,6 +29,7 @@ def assert_whole(site, topics, written):
     for topic in topics:
         for number in site.nodes:
             assert eventually(lambda it=(topic, number): committed(site, *it), f"{topic} on node {number}") == written, topic
+        site.check_search(topic, written, 5)
 
 
 def move_to_bucket(site, topics):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from operated import DAY_MS, QUICKLY_COMPACTED, WARM, eventually, numbered, succeeded
+from operated import DAY_MS, INDEXED, QUICKLY_COMPACTED, RUN_AGE_MS, WARM, eventually, numbered, succeeded
 
 pytestmark = pytest.mark.expected_lines("the newest manifest was missing or outdated")
 SETTINGS = {"strandline.recovery.interval.ms": None, "strandline.tier.sweep.interval.ms": None}
@@ -12,11 +12,11 @@ def manifests(site):
     return {it for it in site.objects("manifest/*") if b"orders" in it.read_bytes()}
 
 
-def upload(site, name, count):
+def upload(site, name, count, age_ms=0):
     """Each record gets its own manifest."""
     written = {}
     for number in range(count):
-        written |= site.write("orders", numbered(f"{name}{number}", 1))
+        written |= site.write("orders", numbered(f"{name}{number}", 1), age_ms)
         site.await_tiered("orders")
     return written
 
@@ -104,14 +104,18 @@ def test_restored_manifests_repair_a_compacted_topic(operate):
 def test_restored_manifests_fill_a_gap(operate):
     site = operate(1, SETTINGS).start()
     site.create("orders", WARM | {"local.retention.ms": 1, "retention.ms": -1, "strandline.tier.outage.policy": "drop"})
-    written = upload(site, "first", 1)
+    written = upload(site, "first", 1, RUN_AGE_MS)
     earlier = manifests(site)
     written |= upload(site, "lost", 6)
     site.await_cold("orders")
     lost = stop_and_lose(site, earlier)
     written |= upload(site.start(), "later", 1)
     site.await_cold("orders")
+    # This run covers the gap.
+    site.alter("orders", INDEXED)
+    eventually(lambda: any(b"key" in path.read_bytes() for path in manifests(site)), "a manifest with a run")
     site.stop(1)
     assert site.cluster.logged("recording a gap")
     restore(lost)
     assert site.start().read("orders") == written
+    site.check_search("orders", written)

@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 import wire
 from broker import TOOLS
-from operated import COLD, COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, EXPECTED_AFTER_LOST_LOGS, INDEXED, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
 from table_readers import PROMPT_TABLE, LocalTable
 
 RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
@@ -259,7 +259,7 @@ def test_a_transaction_keeps_its_outcome_while_its_topic_is_deleted(operate, out
 @pytest.mark.parametrize("outcome", ["commit", "abort"])
 def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, outcome):
     site = operate(3, RARE_CUTS).start()
-    site.create("orders", UNCLEAN, replicas=[2, 3])
+    site.create("orders", UNCLEAN | INDEXED, replicas=[2, 3])
     producer = begin(site, "orders", value=b"earlier")
     producer.commit_transaction(LIMIT_S)
     site.stop(3)
@@ -277,7 +277,8 @@ def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, 
     assert site.committed("group", "orders") == 3
     assert f'group "group" is set back from offset {end} to 3' in succeeded(site.command("restore", "--dry-run"))
     # A later commit stays, also under another coordinator.
-    later = max(site.write("orders", numbered("new"))) + 1
+    new = site.write("orders", numbered("new"))
+    later = max(new) + 1
     site.commit("group", "orders", later)
     # The ISR changes before the old leader returns.
     wire.reassign(site.nodes[3].bootstrap, "orders", 0, [3, 1, 2])
@@ -287,6 +288,7 @@ def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, 
     site.await_whole()
     site.edit_files({})
     assert site.committed("group", "orders") == later
+    site.check_search("orders", new)
 
 
 def shift_clocks(site, path, seconds, *numbers):

@@ -14,7 +14,7 @@ from broker import free_ports
 from changelog import EAGER, TOPIC, Changelog
 from checks import wait_until
 from mounts import SmallDisk
-from operated import COLD, COMPACTED, DAY_MS, EXPECTED_AFTER_LOST_LOGS, LOCAL, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, DAY_MS, EXPECTED_AFTER_LOST_LOGS, INDEXED, LOCAL, eventually, numbered, succeeded
 from streams import Application
 
 QUICK = {
@@ -250,7 +250,7 @@ def disturb(site, chance):
 @pytest.mark.parametrize("seed", range(12))
 def test_random_histories_keep_the_state_on_every_replica(operate, seed):
     site, chance = operate(3, {**QUICK, "strandline.undo.window.ms": 0}).start(), random.Random(seed)
-    settings = {"segment.ms": 300, "local.retention.ms": (1, 2000, DAY_MS)[seed % 3]}
+    settings = {**INDEXED, "segment.ms": 300, "local.retention.ms": (1, 2000, DAY_MS)[seed % 3]}
     settings["strandline.cold.compression"] = chance.choice(("none", "zstd"))
     # Every second topic is first compacted on its disks.
     site.create(TOPIC, {**EAGER, **settings, **(LOCAL if seed % 2 else {})})
@@ -286,6 +286,7 @@ def test_random_histories_keep_the_state_on_every_replica(operate, seed):
         succeeded(site.start().command("restore"))
         site.await_whole()
     log.await_clean()
+    site.check_search(TOPIC, log.read_in_time(1)[0])
     succeeded(site.command_on(1, "verify", site.nodes[1].settings["strandline.store.url"]))
 
 

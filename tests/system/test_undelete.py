@@ -9,7 +9,7 @@ import messages
 import wire
 from admin_commands import AdminCommands
 from broker import free_ports
-from operated import COLD, COMPACTED, DAY_MS, LOCAL, WARM, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, DAY_MS, INDEXED, LOCAL, WARM, eventually, numbered, succeeded
 
 WINDOW = "strandline.undo.window.ms"
 
@@ -19,13 +19,13 @@ def listed(site):
 
 
 def await_purge(site):
-    eventually(lambda: not site.segment_objects() and not listed(site), "the purge")
+    eventually(lambda: not site.segment_objects() and not site.runs() and not listed(site), "the purge")
 
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_deleted_topics_return_with_their_offsets_and_settings(operate, size):
     site = operate(size).start()
-    written = {"cold": site.history("cold")}
+    written = {"cold": site.indexed_history("cold")}
     assert site.delete_records("cold", 5) == set()
     written["cold"] = {offset: record for offset, record in written["cold"].items() if offset >= 5}
     for topic, settings in (("recent", {}), ("table", COMPACTED | LOCAL)):
@@ -45,21 +45,24 @@ def test_deleted_topics_return_with_their_offsets_and_settings(operate, size):
         assert min(later) == max(records) + 1
         site.await_whole()
         assert [site.read(topic, number) for number in site.nodes] == [records | later] * size
+        site.check_search(topic, records | later)
     site.await_cold("cold")
     assert listed(site) == []
 
 
 def test_a_topic_returns_under_another_name_if_its_own_is_in_use(operate):
     site = operate(1).start()
-    history = site.history("orders")
+    history = site.indexed_history("orders")
     site.delete("orders")
-    site.create("orders")
+    site.create("orders", INDEXED)
     current = site.write("orders", numbered("new", 3))
     refused = site.command("undelete", "orders", "--restore")
     assert refused.returncode == 1
     assert "--as" in refused.stderr
     succeeded(site.command("undelete", "orders", "--restore", "--as", "old-orders"))
     assert (site.read("old-orders"), site.read("orders")) == (history, current)
+    site.check_search("old-orders", history)
+    site.check_search("orders", current)
 
 
 def test_the_id_chooses_among_deleted_topics_with_one_name(operate):
@@ -76,17 +79,18 @@ def test_the_id_chooses_among_deleted_topics_with_one_name(operate):
 
 def test_a_deleted_topic_can_return_after_a_rebuild(operate):
     site = operate(1).start()
-    history = site.history("orders")
+    history = site.indexed_history("orders")
     site.delete("orders")
     site.stop(1)
     site.rebuild()
     succeeded(site.command("undelete", "orders", "--restore"))
     assert site.read("orders") == history
+    site.check_search("orders", history)
 
 
 def test_a_purge_removes_the_records_from_the_bucket(operate):
     site = operate(1).start()
-    site.history("orders")
+    site.indexed_history("orders")
     site.create("table", COMPACTED)
     site.write("table", numbered("table"))
     site.cut()
@@ -109,7 +113,7 @@ def test_the_records_go_when_the_window_ends(operate, window_ms):
 
 def lower_retention(site):
     """Returns the records that the lowered retention has removed."""
-    history = site.history("orders", {"retention.ms": 180 * DAY_MS}, age_ms=60 * DAY_MS)
+    history = site.indexed_history("orders", {"retention.ms": 180 * DAY_MS}, age_ms=60 * DAY_MS)
     site.alter("orders", {"retention.ms": 180 * 86_400})
     eventually(lambda: site.read("orders") == {}, "the expiry")
     site.await_line("INFO", "orders-0", "lowered retention")
@@ -127,6 +131,7 @@ def test_a_lowered_retention_can_be_undone(operate, size):
     eventually(lambda: all(site.read("orders", number) == history for number in site.nodes), "the records to return")
     site.edit_files({}, 1)
     assert site.read("orders") == history
+    site.check_search("orders", history)
 
 
 @pytest.mark.parametrize("switch", ["topic", "broker"])

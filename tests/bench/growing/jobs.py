@@ -1,6 +1,9 @@
 """The jobs that the benchmark measures. Each one prepares what it needs, so it also runs without the earlier ones."""
 
+import json
 import time
+from collections.abc import Callable
+from typing import Any
 
 import logfile
 import wire
@@ -182,6 +185,40 @@ def start_after_kill(site: Site) -> Counts:
     meter = site.meter()
     site.launch()
     site.await_quiet()
+    return meter.read()
+
+
+def build_index(site: Site) -> Counts:
+    meter = site.meter()
+    site.alter(TOPIC, {"strandline.index": "key"})
+    await_index(site)
+    return meter.read()
+
+
+def await_index(site: Site) -> None:
+    def is_complete() -> bool:
+        index = index_of(site)
+        return bool(index and index["indexed_records"] == index["records"])
+
+    site.wait(is_complete, "the index")
+    site.await_quiet()
+
+
+def index_of(site: Site) -> Any:
+    return json.loads(succeeded(site.command("topics", "describe", TOPIC, "--json"))).get("index")
+
+
+def with_index(job: Callable[[Site], Counts], site: Site) -> Counts:
+    if not index_of(site):
+        build_index(site)
+    await_index(site)
+    return job(site)
+
+
+def search(site: Site) -> Counts:
+    meter = site.meter()
+    equal(succeeded(site.command("consume", TOPIC, "--key", "absent")), "", "the records of an absent key")
+    site.await_quiet(QUIET_AFTER_READ_S)
     return meter.read()
 
 

@@ -55,6 +55,12 @@ ROWS = (
     Row("undo-window", f"idling for {jobs.IDLE_S} s in its undo window", jobs.idle_in_undo_window),
     Row("expiry", f"expiry of {jobs.EXPIRED_UPLOADS} uploads per partition", jobs.expire, PARTITIONS, sealed_lists=1),
     Row("kill", "start after a burst of writes and `kill -9`", jobs.start_after_kill, PARTITIONS, PRODUCERS, sealed_lists=1),
+    # The newest generated object has all producers among its sections, which each reader of its records downloads.
+    Row("index", "index of the existing history", jobs.build_index, AGE | PARTITIONS | PRODUCERS),
+    Row("index-idle", f"idling for {jobs.IDLE_S} s with that index", partial(jobs.with_index, jobs.idle)),
+    Row("search", "search of all partitions with that index", partial(jobs.with_index, jobs.search), PARTITIONS | PRODUCERS),
+    Row("index-upload", "upload with that index", partial(jobs.with_index, jobs.upload), PARTITIONS, PRODUCERS),
+    Row("index-start", "start with that index", partial(jobs.with_index, jobs.start), PARTITIONS, PRODUCERS, sealed_lists=1),
     Row("leader-change", "leader change: one of three brokers stops", jobs.change_leaders, PARTITIONS, sealed_lists=1, brokers=3),
     Row("takeover", "the next upload in that cluster", jobs.upload_after_leader_change, PARTITIONS | PRODUCERS, brokers=3),
     Row("replacement", "replacement of a broker with an empty disk", jobs.replace_broker, PARTITIONS | PRODUCERS, brokers=3),
