@@ -21,10 +21,15 @@ def tiered_ends(commands, topic):
 def test_the_readmes_tour_works(operate, tmp_path):
     site = operate(1, {"log.retention.check.interval.ms": 300_000}).start()
     [tour] = re.findall(r"```sh\n(strandline topics create.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    script = f'strandline() {{ "$0" "$@" --bootstrap-server {site.bootstrap}; }}\n{tour}'
-    subprocess.run(["bash", "-eo", "pipefail", "-c", script, binary()], cwd=tmp_path, env=inherited(), check=True)
+
+    def run(lines):
+        script = f'strandline() {{ "$0" "$@" --bootstrap-server {site.bootstrap}; }}\n{lines}'
+        return subprocess.check_output(["bash", "-eo", "pipefail", "-c", script, binary()], cwd=tmp_path, env=inherited())
+
+    assert run(tour).endswith(b"\norder 471\n")
     assert tiered_ends(Commands(site.bootstrap), "tour") == [100_000]
     site.await_cold("tour")
+    assert run(tour.splitlines()[-1]) == b"order 471\n"
 
 
 def test_a_replay_outlasts_the_empty_fetches_of_a_slow_bucket(s3):
