@@ -81,8 +81,7 @@ impl TypedMetric for Latencies {
 impl EncodeMetric for Latencies {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         let counts = self.counts();
-        // The encoder writes the largest number as `+Inf`.
-        let bounds = LATENCY_BUCKETS.into_iter().chain([f64::MAX]);
+        let bounds = LATENCY_BUCKETS.into_iter().chain([f64::INFINITY]);
         let buckets: Vec<_> = bounds.zip(counts.0).collect();
         let sum = self.0.sum_us.load(Relaxed) as f64 / 1e6;
         encoder.encode_histogram::<NoLabelSet>(sum, counts.total(), &buckets, None)
