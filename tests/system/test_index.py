@@ -202,7 +202,13 @@ def test_a_search_in_a_compacted_topic_finds_what_a_scan_finds(operate):
     site.alter("customers", {INDEX: "key"})
     topic.await_index()
     [newest] = site.write("customers", [(b"k7", b"new")])
+    # These make the log dirty enough.
+    topic.write(1)
     eventually(lambda: 7 not in site.read("customers"), "the compaction")
     topic.await_index()
     assert topic.find("--key", "k7")[0] == [newest]
     assert topic.find("--key", "k150")[0] == [150]
+    site.alter("customers", {INDEX: "key,value:id"})
+    topic.await_index()
+    assert topic.find("--key", "k7")[0] == [newest]
+    assert topic.find("--key", "k8", "--where", "id = 8")[0] == [8]

@@ -234,17 +234,23 @@ impl<'a> IndexJob<'a> {
         }
     }
 
-    /// The offsets that the recent hashes have not reached become history.
+    /// If the recent hashes are far from the end of `offsets`, they skip there, and the rest becomes history.
     async fn write_recent(&self, offsets: Range<Offset>) -> Result<(), IndexError> {
+        let index = self.index;
         let hashes = self.with_recent(|recent| Arc::clone(recent.hashes()))?;
         let hashed = offsets.start..offsets.end.min(hashes.offsets().end);
-        let part = (!hashed.is_empty()).then(|| hashes.part(hashed));
-        drop(hashes);
-        if let Some(part) = part {
-            self.publish(part).await?;
+        if hashed.is_empty() {
+            return self.start_recent_at(offsets.end);
         }
-        self.index.term.lock().last_run_ms = Some(self.index.partition.clock.monotonic_ms());
-        self.start_recent_at(offsets.end)
+        let part = hashes.part(hashed.clone());
+        drop(hashes);
+        self.publish(part).await?;
+        index.term.lock().last_run_ms = Some(index.partition.clock.monotonic_ms());
+        let rest = Extents::of(index.remote.view().manifest(), &(hashed.end..offsets.end));
+        self.start_recent_at(match rest.bytes() >= RUN_BYTES {
+            true => offsets.end,
+            false => hashed.end,
+        })
     }
 
     async fn write_history(&mut self, missing: Range<Offset>) -> Result<(), IndexError> {
