@@ -16,7 +16,7 @@ from relayed_source import relayed
 from strandline import Strandline
 
 OLD_MS = 1_600_000_000_000
-# Each new copy would otherwise wait three seconds for its group.
+# Each run would otherwise wait three seconds for its group.
 QUICK_GROUPS = {"group.initial.rebalance.delay.ms": 0}
 
 

@@ -1,6 +1,6 @@
 //! The `strandline consume` command. Only with `--group` does it join a group and commit offsets.
 
-use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
@@ -19,7 +19,7 @@ use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
-use crate::admin::records::fetcher::{Effort, Fetcher};
+use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::find::filter::Filter;
 use crate::admin::records::find::key_schema::{self, Ranges};
 use crate::admin::records::find::options::SelectorOptions;
@@ -106,13 +106,6 @@ pub struct ConsumeOptions {
     connect: ConnectOptions,
 }
 
-/// What the progress line shows.
-#[derive(Clone, Copy, Default)]
-struct Progress {
-    printed: u64,
-    effort: Effort,
-}
-
 pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
     let filter = options.selectors.filter(&options.connect)?;
     check(options, &filter).map_err(|why| AdminError::usage(why.to_owned()))?;
@@ -169,13 +162,14 @@ async fn read_alone<'a>(
 ) -> Result<(), Error> {
     let clock = fetcher.router.clock();
     let display = ProgressDisplay::new();
-    let progress = Cell::new(Progress {
-        printed: 0,
-        effort: fetcher.effort(),
-    });
+    let printed = Rc::clone(&printer.printed);
+    let effort = Rc::clone(&fetcher.effort);
     let line = |_| {
-        let Progress { printed, effort } = progress.get();
-        format!("printed {}, {effort}", count(printed, "record"))
+        format!(
+            "printed {}, {}",
+            count(printed.get(), "record"),
+            effort.get()
+        )
     };
     // A search can be silent for long. The printer erases the line, but a program after a pipe cannot.
     let is_search = fetcher.filter.encoded().is_some();
@@ -183,7 +177,7 @@ async fn read_alone<'a>(
     let must_yield = printer.shares_screen() && !printer.is_terminal;
     let show = async {
         let first_record = async {
-            while !must_yield || progress.get().printed == 0 {
+            while !must_yield || printed.get() == 0 {
                 clock.sleep(YIELD_INTERVAL).await;
             }
         };
@@ -195,7 +189,7 @@ async fn read_alone<'a>(
         std::future::pending().await
     };
     let result = tokio::select! {
-        result = run(options, topics, fetcher, printer, &progress) => result,
+        result = run(options, topics, fetcher, printer) => result,
         never = show, if has_progress => never,
     };
     display.end();
@@ -320,7 +314,6 @@ async fn run<'a>(
     topics: &'a [String],
     fetcher: &mut Fetcher<'a>,
     printer: &mut Printer,
-    progress: &Cell<Progress>,
 ) -> Result<(), Error> {
     if let Some(count) = options.last {
         last::seek(fetcher, count).await?;
@@ -337,10 +330,6 @@ async fn run<'a>(
         if !delivery.step(fetcher, printer).await? {
             return Ok(());
         }
-        progress.set(Progress {
-            printed: printer.printed,
-            effort: fetcher.effort(),
-        });
         if options.follow {
             // Only a signal may end the command, so the notice cannot wait for the end.
             let notice = fetcher.filter.findings.notice();

@@ -4,7 +4,9 @@
 //!
 //! **Retries**: a cursor advances only past records that the sink has taken, so a retry repeats none.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -38,6 +40,8 @@ pub(super) struct Fetcher<'a> {
     pub(super) cursors: BTreeMap<PartitionName<'a>, Cursor>,
     pub(super) filter: Filter,
     scans: Scans<'a>,
+    /// A progress line reads it while the fetcher works.
+    pub(super) effort: Rc<Cell<Effort>>,
     started_at: Instant,
     /// When the first of the last rounds without any progress has ended.
     stalled_at: Option<Instant>,
@@ -75,6 +79,7 @@ impl<'a> Fetcher<'a> {
             cursors: BTreeMap::new(),
             filter,
             scans: Scans::default(),
+            effort: Rc::default(),
             started_at: router.clock().instant(),
             stalled_at: None,
             has_skipped: false,
@@ -97,14 +102,6 @@ impl<'a> Fetcher<'a> {
     /// Returns whether a cursor has passed records that were deleted or undecodable.
     pub(super) fn has_omissions(&self) -> bool {
         self.has_skipped || self.filter.findings.undecodable > 0
-    }
-
-    pub(super) fn effort(&self) -> Effort {
-        let left = self.cursors.values().map(Cursor::remaining);
-        Effort {
-            left_offsets: left.fold(0, u64::saturating_add),
-            scanned_bytes: self.scans.bytes,
-        }
     }
 
     /// Returns the partitions that may have more records now. One without an end counts until it has caught up.
@@ -145,6 +142,7 @@ impl<'a> Fetcher<'a> {
 
     /// Sends one fetch to each leader of an unfinished partition for which the sink has room.
     pub(super) async fn round(&mut self, sink: &mut dyn Sink<'a>) -> Result<(), Error> {
+        self.publish_effort();
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
         let mut backlogs = BTreeSet::new();
         for (&place, cursor) in &self.cursors {
@@ -190,7 +188,16 @@ impl<'a> Fetcher<'a> {
         }
         let now = self.router.clock().instant();
         self.stalled_at = (!has_progress).then(|| self.stalled_at.unwrap_or(now));
+        self.publish_effort();
         worst(results)
+    }
+
+    fn publish_effort(&self) {
+        let left = self.cursors.values().map(Cursor::remaining);
+        self.effort.set(Effort {
+            left_offsets: left.fold(0, u64::saturating_add),
+            scanned_bytes: self.scans.bytes,
+        });
     }
 
     fn has_backlog(&self, place: PartitionName<'a>, cursor: &Cursor) -> bool {

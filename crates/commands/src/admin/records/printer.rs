@@ -1,6 +1,8 @@
 //! Writes the records of `consume` to standard output, or for a group to a queue.
 
+use std::cell::Cell;
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::rc::Rc;
 
 use rustix::fs::{FileType, fstat};
 use strandline_client::Error;
@@ -29,7 +31,8 @@ pub(super) struct Printer {
     pub(super) is_terminal: bool,
     /// The shown keys and values that name a schema, but cannot be decoded.
     pub(super) undecoded: u64,
-    pub(super) printed: u64,
+    /// A progress line reads it while the printer works.
+    pub(super) printed: Rc<Cell<u64>>,
     max_records: u64,
     failure: Option<io::Error>,
 }
@@ -47,7 +50,7 @@ impl Printer {
             queue: None,
             format,
             is_terminal: io::stdout().is_terminal(),
-            printed: 0,
+            printed: Rc::default(),
             max_records,
             failure: None,
         }
@@ -64,11 +67,12 @@ impl Printer {
 
     /// Drops the queued records, which then do not count as printed.
     pub(super) fn discard_queue(&mut self) {
-        self.printed -= self.queue.as_mut().map_or(0, Queue::clear);
+        let discarded = self.queue.as_mut().map_or(0, Queue::clear);
+        self.printed.update(|printed| printed - discarded);
     }
 
     pub(super) fn wants_more(&self) -> bool {
-        self.failure.is_none() && self.printed < self.max_records
+        self.failure.is_none() && self.printed.get() < self.max_records
     }
 
     /// Returns whether more records are wanted. A closed pipe is a normal end.
@@ -77,7 +81,7 @@ impl Printer {
             erase_line();
         }
         match self.failure.take().map_or_else(|| self.out.flush(), Err) {
-            Ok(()) => Ok(self.printed < self.max_records && !is_closed(self.out.get_ref())),
+            Ok(()) => Ok(self.printed.get() < self.max_records && !is_closed(self.out.get_ref())),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
             Err(error) => Err(Error::Refused(format!(
                 "cannot write the records: {error}; the last record may be cut off"
@@ -159,7 +163,7 @@ impl<'a> Sink<'a> for Printer {
         self.report_undecoded(place, &record, &texts);
         let (topic, index) = place;
         self.failure = self.write(topic, index, record, texts).err();
-        self.printed += 1;
+        self.printed.update(|printed| printed + 1);
         true
     }
 

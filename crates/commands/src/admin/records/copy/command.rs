@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use serde_json::json;
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
@@ -246,13 +247,12 @@ impl<'a> Run<'a> {
         let remaining = progress.remaining().into_iter();
         let ranges =
             Ranges::from_iter(remaining.map(|(index, offsets)| ((source, index), offsets)));
-        let effort = Cell::new(fetcher.effort());
+        let effort = Rc::clone(&fetcher.effort);
         let mut writer = Writer::new(claim, &mut progress, self.options, &self.copied);
         let mut transfer = Transfer {
             options: self.options,
             timing,
             fetcher,
-            effort: &effort,
         };
         let display = ProgressDisplay::new();
         let line = |_| {

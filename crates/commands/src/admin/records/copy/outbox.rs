@@ -1,7 +1,5 @@
 //! Collects the records of a copy into chunks for the writer, so that reading and writing overlap. Rules: SE-38.
 
-use std::cell::Cell;
-
 use strandline_client::{Error, Result};
 use strandline_env::Clock;
 use strandline_records::Record;
@@ -10,7 +8,7 @@ use strandline_types::Offset;
 use tokio::sync::mpsc::Sender;
 
 use crate::admin::records::copy::target::AgeLimit;
-use crate::admin::records::fetcher::{Effort, Fetcher};
+use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::order::Destination;
 use crate::admin::records::sink::{FetchSizes, PartitionName, Sink, memory_bytes};
 use crate::progress::time;
@@ -41,7 +39,6 @@ pub(super) struct Outbox<'a> {
     sender: Sender<Chunk>,
     clock: &'a Clock,
     timing: Timing,
-    effort: &'a Cell<Effort>,
     chunk: Chunk,
     chunk_bytes: usize,
     sizes: FetchSizes,
@@ -49,18 +46,11 @@ pub(super) struct Outbox<'a> {
 }
 
 impl<'a> Outbox<'a> {
-    /// Keeps `effort` up to date.
-    pub(super) fn new(
-        sender: Sender<Chunk>,
-        clock: &'a Clock,
-        timing: Timing,
-        effort: &'a Cell<Effort>,
-    ) -> Self {
+    pub(super) fn new(sender: Sender<Chunk>, clock: &'a Clock, timing: Timing) -> Self {
         Self {
             sender,
             clock,
             timing,
-            effort,
             chunk: Chunk::default(),
             chunk_bytes: 0,
             sizes: FetchSizes::default(),
@@ -113,7 +103,6 @@ impl<'a> Destination<'a> for Outbox<'_> {
         if let Some(error) = &self.failure {
             return Err(error.clone());
         }
-        self.effort.set(fetcher.effort());
         if std::mem::take(&mut self.chunk_bytes) >= CHUNK_BYTES {
             // The rest of the responses is fetched again, so later ones should be smaller.
             self.sizes.response_bytes = (self.sizes.response_bytes / 2).max(MIN_RESPONSE_BYTES);

@@ -1,6 +1,5 @@
 //! Moves the remaining records of a copy from the fetcher to the writer. Rules: SE-34.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use strandline_client::partitions::Lookup;
@@ -12,7 +11,7 @@ use crate::admin::records::copy::checkpoint::Plan;
 use crate::admin::records::copy::options::CopyOptions;
 use crate::admin::records::copy::outbox::{Chunk, Outbox, Timing};
 use crate::admin::records::copy::writer::Writer;
-use crate::admin::records::fetcher::{Effort, Fetcher};
+use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::order::{Delivery, Destination};
 use crate::admin::records::range::{self, OffsetRanges};
 use crate::admin::records::sink::{PartitionName, Visitor};
@@ -21,7 +20,6 @@ pub(super) struct Transfer<'t, 'a> {
     pub(super) options: &'a CopyOptions,
     pub(super) timing: Timing,
     pub(super) fetcher: &'t mut Fetcher<'a>,
-    pub(super) effort: &'t Cell<Effort>,
 }
 
 impl<'a> Transfer<'_, 'a> {
@@ -84,13 +82,12 @@ impl<'a> Transfer<'_, 'a> {
         let cursors = readable.cursors.into_iter();
         let cursors = BTreeMap::from_iter(cursors.map(|(index, cursor)| ((topic, index), cursor)));
         self.fetcher.replace_cursors(cursors);
-        self.effort.set(self.fetcher.effort());
         Ok(readable.hidden)
     }
 
     async fn read(&mut self, sender: mpsc::Sender<Chunk>) -> Result<()> {
         let clock = self.fetcher.router.clock();
-        let mut outbox = Outbox::new(sender, clock, self.timing, self.effort);
+        let mut outbox = Outbox::new(sender, clock, self.timing);
         let mut delivery = Delivery::new(&self.options.order, &outbox);
         loop {
             let has_more = delivery.step(self.fetcher, &mut outbox).await?;
