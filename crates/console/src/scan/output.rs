@@ -25,6 +25,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const LOGIN_INTERVAL: Duration = Duration::from_secs(2);
 /// A scan ends if its client reads nothing for this long.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+/// The server drops its buffer at an abort, so a slow client gets this time for an export's last lines.
+const ABORT_DELAY: Duration = Duration::from_secs(1);
 /// A cancelled scan needs a moment to free its slot.
 const SLOT_WAIT: Duration = Duration::from_millis(25);
 const SLOT_ATTEMPTS: u32 = 10;
@@ -196,6 +198,7 @@ impl Stream {
         let Self { output, mut lines } = self;
         let (ended, outcome) = oneshot::channel();
         let is_export = output.kind() == Kind::Export;
+        let clock = output.console.node.host.clock.clone();
         strandline_env::spawn("scan a topic", async move {
             let result = tokio::select! {
                 result = scan => result,
@@ -217,9 +220,16 @@ impl Stream {
                 items.extend(must_abort.then(|| Err(io::Error::other("the scan was aborted"))));
             }
             // The server sends its buffer while it waits, and drops it at an error.
-            futures::stream::iter(items).then(async |chunk| {
-                tokio::task::yield_now().await;
-                chunk
+            let clock = clock.clone();
+            futures::stream::iter(items).then(move |chunk| {
+                let clock = clock.clone();
+                async move {
+                    match is_export && chunk.is_err() {
+                        true => clock.sleep(ABORT_DELAY).await,
+                        false => tokio::task::yield_now().await,
+                    }
+                    chunk
+                }
             })
         });
         let body = futures::stream::poll_fn(move |cx| lines.poll_recv(cx))
