@@ -229,6 +229,7 @@ def test_keys_and_headers_are_exact_and_an_export_uses_what_the_form_shows(tab, 
     tab.go("topics/accounts?filter=471&field=key&key_partition=true")
     expect(tab.field("Exact key")).to_have_value("471")
     expect(found).to_have_text(["471", "471"])
+    tab.shows("Index of key: 100")
     tab.field("Exact header").fill("trace-id=t1")
     tab.field("Exact header").press("Enter")
     expect(tab.column("Messages", VALUE)).to_have_text(['{"n":2}'])

@@ -9,6 +9,7 @@ import pytest
 from client_commands import Commands, json_lines
 from cluster import Cluster
 from console_api import Api, events
+from operated import eventually
 from s3_server import S3Server
 
 pytestmark = pytest.mark.xdist_group("console-search")
@@ -160,3 +161,22 @@ def test_a_tail_resumes_without_a_gap(api, write, route, body, query):
         assert sorted(numbers(next(arrived) for _ in range(1998))) == list(range(2, 2000))
         cursor = next(each["cursor"] for each in events(tail, "progress") if "cursor" in each)
     assert "cursor does not belong" in api.refusal("topics/orders/tail", cursor=cursor)
+
+
+def test_a_slow_search_names_the_index_and_an_index_spares_the_scan(api, write):
+    api("POST topics", {"name": "large", "partitions": 4, "replication_factor": 1})
+    records = ({"partition": n % 4, "key": f"k{n}", "value": "x" * 500_000} for n in range(140))
+    write("large", records)
+
+    def search():
+        lines = api("topics/large/messages", key="k1", newest_first=True)
+        assert [each["key"]["text"] for each in of_kind(lines, "message")] == ["k1"]
+        assert (of_kind(lines, "notice"), lines[-1]["end"]["reason"]) == ([], "complete")
+        return lines[-2]["progress"]
+
+    progress = search()
+    assert "add key to the topic's setting strandline.index" in progress["hint"]
+    assert progress["scanned_offsets"] == progress["total_offsets"] == 140
+    api("PATCH topics/large/settings", {"settings": {"strandline.index": "key"}})
+    eventually(lambda: search()["scanned_bytes"] < 10_000_000, "the index")
+    assert "hint" not in search()

@@ -14,6 +14,7 @@ import { ChangeButton } from "../ui/controls";
 import { Loaded } from "../ui/Loaded";
 import { Empty, Page, Stat } from "../ui/panels";
 import { DeleteTopic } from "./DeleteTopic";
+import { IndexReach } from "./IndexReach";
 import { Partitions } from "./Partitions";
 import { Settings } from "./Settings";
 import { retention, TopicBadges } from "./summary";
@@ -83,6 +84,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
               <Stat label="On disks, all replicas" value={bytes(detail.topic.storage?.disk_bytes)} />
               <Stat label="Retention" value={retention(detail.topic.policy)} />
             </dl>
+            <IndexReach index={detail.index} />
             <nav class="tabs" aria-label="Topic">
               {Object.entries(TABS).map(([key, title]) => (
                 <a key={key} href={topicLink(name, key)} aria-current={key === shown ? "page" : undefined}>
