@@ -255,6 +255,10 @@ def test_quotas_apply_on_the_leader_and_an_incomplete_export_fails(operate):
             return any("a quota pauses" in json.dumps(each) for each in events(scan, "progress"))
 
     eventually(is_throttled, "the quota")
+    # These exports write nothing, and outnumber the slots. Each ends with its connection.
+    for _ in range(33):
+        with api.open("topics/t/export", where="absent") as abandoned:
+            assert abandoned.status == 200
     with api.open("topics/t/export") as export:
         assert site.delete_records("t", 499) == set()
         quota_requests.set_quotas(site.nodes[2].bootstrap, client, consumer_byte_rate=None)

@@ -32,11 +32,11 @@ def test_a_cluster_without_the_automatic_console_needs_the_setting(operate):
     assert api("topics")["topics"] == []
     paths = api("openapi.json")["paths"]
     changes = [f"{method.upper()} {path[8:]}" for path in paths for method in paths[path] if method != "get"]
-    refusals = [
-        api.refusal(each.format(topic="t", partition=0, offset=0), {}) for each in changes if not each.endswith("session")
-    ]
+    reads = ("session", "search", "tail", "export")
+    refusals = [api.refusal(each.format(topic="t", partition=0, offset=0), {}) for each in changes if not each.endswith(reads)]
     assert len(refusals) >= 13
     assert all(each.startswith("403 the console is read-only") for each in refusals)
+    assert api.refusal("POST topics/absent/search", b"key").startswith("404")
 
 
 def test_requests_from_other_sites_are_refused():
@@ -132,6 +132,7 @@ def test_a_user_sees_and_changes_only_what_the_acls_allow(secured, tmp_path):
         ("health", None),
         *((f"topics/{each}", None) for each in ("secret", "absent", "secret/timeline", "secret/traffic")),
         *((f"topics/listed/{each}", None) for each in ("settings", "messages", "tail", "export", "partitions/0/messages/0")),
+        *((f"POST topics/listed/{each}", b"key") for each in ("search", "tail", "export")),
         ("POST topics", {"name": "other"}),
         ("DELETE topics/listed", None),
         ("PATCH topics/listed/settings", {"settings": {}}),
