@@ -30,7 +30,7 @@ fuzz_target!(|data: &[u8]| {
 
 fn compare(selector: Selector, key: Option<&[u8]>, value: Option<&[u8]>) {
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
-    builder.append(0, key, value, &[(b"h", key)]).unwrap();
+    builder.append(0, key, value, &[(&b"h"[..], key)]).unwrap();
     let batch = builder.build().unwrap();
     let record = records(&batch, 0).unwrap().next().unwrap().unwrap();
     let is_wanted = selector.test(&record, &Texts::default()) != Verdict::NoMatch;

@@ -15,8 +15,9 @@ import access
 import logfile
 import quota_requests
 import wire
+from client_commands import Commands
 from json_server import json_server
-from operated import COLD, LOCAL, WARM, Operated, batch_of, decode, eventually, numbered
+from operated import COLD, DAY_MS, LOCAL, WARM, Operated, batch_of, decode, eventually, numbered
 from replay_broker import COMMITTED, UNCOMMITTED, ReplayBroker
 
 SELECTOR_TAG, SCAN_TAG = 21_343, 21_344
@@ -157,6 +158,44 @@ def test_aborted_and_open_transactions_are_left_out(site):
                 assert offsets(broker, field, UNCOMMITTED) == [1, 4, 7, 10, 13, 16]
             assert offsets(broker, selector([b"other"], conditions=["outcome = abort"]), UNCOMMITTED) == [0, 6, 12]
     producer.abort_transaction(60)
+
+
+def test_the_index_skips_records_and_markers_but_reveals_no_aborted_record(site):
+    site.create("indexed", {**COLD, "strandline.tier.max.delay.ms": 3_600_000})
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "indexed"})
+    producer.init_transactions(60)
+    old_ms = int(time.time() * 1000) - 2 * DAY_MS
+    for outcome in ("abort", "commit", "abort", "commit"):
+        producer.begin_transaction()
+        producer.produce("indexed", outcome, "wanted", timestamp=old_ms)
+        assert producer.flush(60) == 0
+        # The marker is then in a slice without the key.
+        for _ in range(6):
+            site.write("indexed", [(b"other", os.urandom(300_000))], age_ms=2 * DAY_MS)
+        getattr(producer, f"{outcome}_transaction")(60)
+    eventually(lambda: site.offset("indexed", wire.LATEST) == 32, "the last marker")
+    site.alter("indexed", COLD)
+    site.await_cold("indexed")
+    site.alter("indexed", {"strandline.index": "key"})
+
+    def await_index(broker):
+        def is_used():
+            found, scanned = search_all(broker.bootstrap, "indexed", selector([b"wanted"]), COMMITTED)
+            results.append(list(found))
+            return scanned < 10 * 300_000
+
+        results = []
+        eventually(is_used, "the index")
+        assert results == [[(0, 8), (0, 24)]] * len(results)
+        assert Commands(broker.bootstrap).values("indexed --key wanted") == ["commit"] * 2
+        assert Commands(broker.bootstrap).values("indexed --key wanted --uncommitted") == ["abort", "commit"] * 2
+        with wire.Connection(broker.bootstrap) as connection:
+            fields = (selector([b"wanted"]), selector(headers=[(b"a", b"b")]))
+            assert [search(connection, "indexed", it, {0: 32}).partitions[0].has_index for it in fields] == [True, False]
+
+    await_index(site)
+    with replay_of(site) as replay:
+        await_index(replay)
 
 
 def test_the_limits_and_errors_of_a_fetch_apply(site):

@@ -166,7 +166,7 @@ async fn other_fields_replace_the_index_and_none_remove_it() {
     set_index(&world, TIERED, "header:a").await;
     index_all(&world).await;
     let search = search_for(&[1, 4]);
-    assert!(!search.is_served(&world.partition(TIERED)));
+    assert!(!search.is_served(&world.partition(TIERED).config()));
 
     set_index(&world, TIERED, "key").await;
     let early = candidates(&world, &search).await;

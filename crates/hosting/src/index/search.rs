@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_config::TopicConfig;
 use strandline_partition::work::Key;
 use strandline_search::{Indexer, Selector};
 use strandline_tiering::{Candidates, RemotePartition, RunBuilder, RunFields, TermGroups};
@@ -58,8 +59,8 @@ impl Search {
     }
 
     /// Returns `true` if the topic's `strandline.index` has a field that serves the selector.
-    pub fn is_served(&self, partition: &Partition) -> bool {
-        fields_of(&partition.config()).is_some_and(|fields| self.term_groups(&fields).is_some())
+    pub fn is_served(&self, config: &TopicConfig) -> bool {
+        fields_of(config).is_some_and(|fields| self.term_groups(&fields).is_some())
     }
 
     /// Returns the ascending parts of `offsets` that may have a selected or undecodable record. Without a

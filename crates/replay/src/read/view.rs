@@ -125,12 +125,6 @@ impl View {
         ))
     }
 
-    /// Returns `true` if a run can serve a search. `query` gives its terms for the fields of a run.
-    pub fn has_index(&self, query: impl Fn(&RunFields) -> Option<TermGroups>) -> bool {
-        let mut runs = self.chain.iter().flat_map(|chain| chain.runs().list());
-        runs.any(|run| query(&run.fields).is_some())
-    }
-
     /// Returns the ascending parts of `offsets` that no run excludes. Each run counts by its own fields,
     /// whatever the topic's setting is in the newest cut.
     pub async fn candidates(

@@ -30,6 +30,8 @@ pub(super) struct ScanBudget {
 pub(super) struct Room {
     max_bytes: usize,
     used_bytes: usize,
+    /// The size of the partition's reads so far.
+    read_bytes: usize,
 }
 
 impl ScanBudget {
@@ -50,14 +52,17 @@ impl ScanBudget {
     }
 
     /// Reserves a read for a partition, and returns its size. Returns `None` if the fetch must end.
-    pub(super) fn begin_read(&mut self, partition: &Room) -> Option<usize> {
+    pub(super) fn begin_read(&mut self, partition: &mut Room) -> Option<usize> {
         let is_open = self.scanned_bytes < self.max_scanned_bytes
             && self.may_expand()
             && self.response.invites_reads()
             && partition.invites_reads();
-        let bytes = self.read_bytes.min(partition.max_bytes.max(MIN_READ_BYTES));
+        // All records may match, so reads exceed the partition's room only after earlier ones have not filled it.
+        let useful_bytes = partition.max_bytes.max(partition.read_bytes);
+        let bytes = self.read_bytes.min(useful_bytes.max(MIN_READ_BYTES));
         is_open.then(|| {
             self.scanned_bytes += bytes;
+            partition.read_bytes += bytes;
             bytes
         })
     }
@@ -114,6 +119,7 @@ impl Room {
         Self {
             max_bytes: max_bytes.saturating_sub(partitions * BATCH_HEAD_BYTES),
             used_bytes: 0,
+            read_bytes: 0,
         }
     }
 
@@ -131,8 +137,8 @@ mod tests {
     use super::*;
 
     fn reads(mut budget: ScanBudget) -> Vec<usize> {
-        let room = Room::of_partition(i32::MAX);
-        std::iter::from_fn(|| budget.begin_read(&room)).collect()
+        let mut room = Room::of_partition(i32::MAX);
+        std::iter::from_fn(|| budget.begin_read(&mut room)).collect()
     }
 
     // SE-4
@@ -141,6 +147,14 @@ mod tests {
         assert_eq!(reads(ScanBudget::new(4 << 20, 100, 2)), [1 << 20; 4]);
         assert_eq!(reads(ScanBudget::new(4 << 20, 100, 32)), [128 << 10; 32]);
         assert_eq!(reads(ScanBudget::new(0, 0, 32)), [MIN_READ_BYTES]);
+    }
+
+    #[test]
+    fn reads_outgrow_a_small_room_that_stays_empty() {
+        let mut budget = ScanBudget::new(3 << 20, 100, 1);
+        let mut room = Room::of_partition(1000);
+        let sizes = std::iter::from_fn(|| Some(budget.begin_read(&mut room)? >> 10));
+        assert_eq!(Vec::from_iter(sizes), [64, 64, 128, 256, 512, 1024, 1024]);
     }
 
     // SE-4

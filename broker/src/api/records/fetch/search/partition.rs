@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use strandline_hosting::PartitionError;
+use strandline_hosting::{PartitionError, topic_config};
 use strandline_net::Part;
 use strandline_search::{BatchFilter, Matches, ScanPlan};
 use strandline_types::Offset;
@@ -78,10 +78,10 @@ impl<'p> PartitionScan<'p> {
     }
 
     pub(super) async fn run(&mut self, scan: &Scan<'_>) {
+        self.report.has_index = self.has_index(scan);
         let Some(source) = self.source.take() else {
             return;
         };
-        self.report.has_index = source.has_index(scan.search);
         let lookup = source.candidates(scan.search, self.offsets.clone());
         let Some(candidates) = scan.in_time(lookup).await else {
             return;
@@ -99,6 +99,18 @@ impl<'p> PartitionScan<'p> {
         let result = &mut self.entry.result;
         result.scan = (result.code == ErrorCode::None).then_some(self.report);
         self.entry
+    }
+
+    /// Clients advise an index if this is `false`, so it must not depend on what the partition has.
+    fn has_index(&self, scan: &Scan<'_>) -> bool {
+        if let Ok(partition) = &self.entry.request.partition {
+            return scan.search.is_served(&partition.config());
+        }
+        let broker = &scan.context.broker;
+        self.entry.result.topic.as_ref().is_some_and(|replayed| {
+            let config = topic_config(&broker.image(), replayed, &broker.config.get());
+            scan.search.is_served(&config)
+        })
     }
 
     /// Reads until the plan is complete, or a round makes no progress.

@@ -84,7 +84,7 @@ impl<'a> Scan<'a> {
     /// Reserves a read for a partition, and returns its size. Returns `None` if the fetch must end.
     pub(super) fn begin_read(&self, room: &Mutex<Room>) -> Option<usize> {
         let is_early = self.context.broker.clock.instant() < self.last_start;
-        is_early.then(|| self.budget.lock().begin_read(&room.lock()))?
+        is_early.then(|| self.budget.lock().begin_read(&mut room.lock()))?
     }
 
     /// Returns `None` if the deadline comes first.

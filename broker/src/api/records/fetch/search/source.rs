@@ -62,14 +62,6 @@ impl Source {
         }
     }
 
-    /// Returns `true` if the topic's index has a field that serves the search.
-    pub(super) fn has_index(&self, search: &Search) -> bool {
-        match self {
-            Self::Hosted(partition) => search.is_served(partition),
-            Self::Replayed(_, view) => view.has_index(|fields| search.term_groups(fields)),
-        }
-    }
-
     /// Returns the ranges among `offsets` that the index does not exclude.
     pub(super) async fn candidates(
         &self,
@@ -79,8 +71,8 @@ impl Source {
         match self {
             Self::Hosted(partition) => search.candidates(partition, offsets).await,
             Self::Replayed(_, view) => {
-                let query = |fields: &_| search.term_groups(fields);
-                view.candidates(offsets, query).await
+                view.candidates(offsets, |fields| search.term_groups(fields))
+                    .await
             }
         }
     }
