@@ -10,7 +10,7 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 17] = [
+const TARGETS: [&str; 18] = [
     "batch",
     "controller_message",
     "fetched",
