@@ -49,10 +49,12 @@ impl Searches {
         metrics: &MetricsRegistry,
         clock: &Clock,
     ) -> Self {
+        let address = registry.as_deref().map(Registry::address);
+        let selectors = Selectors::new(address.cloned().unwrap_or_default());
         Self {
             metrics: SearchMetrics::register(metrics),
             turns: Semaphore::new(Self::max_turns()),
-            selectors: Arc::default(),
+            selectors: Arc::new(Mutex::new(selectors)),
             registry,
             registry_paused_until: Mutex::default(),
             registry_failures: Throttle::new(60_000),

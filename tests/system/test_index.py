@@ -212,3 +212,27 @@ def test_a_search_in_a_compacted_topic_finds_what_a_scan_finds(operate):
     topic.await_index()
     assert topic.find("--key", "k7")[0] == [newest]
     assert topic.find("--key", "k8", "--where", "id = 8")[0] == [8]
+
+
+def registry_with(field):
+    """Schema 1 has one field, with this name."""
+    schema = {"schemaType": "PROTOBUF", "schema": f'syntax = "proto3"; message R {{ int32 {field} = 1; }}'}
+    return json_server(lambda request, _: (200, schema) if request.path == "/schemas/ids/1" else (404, {"error_code": 40403}))
+
+
+def test_the_registry_of_the_search_decides(operate):
+    """SE-7"""
+    with registry_with("clicks") as wrong, registry_with("id") as right:
+        site = operate(1, {"strandline.schema.registry.url": wrong}).start()
+        site.create("orders", {**COLD, "strandline.index": "value:id"})
+        site.write("orders", [(b"k", b"\0\0\0\0\1\0\x08\x07")], 2 * DAY_MS)
+        old_runs = set(eventually(site.runs, "a run"))
+        search = f"orders --schema-registry {right} --where id=7"
+        assert len(Commands(site.bootstrap).values(search)) == 1
+
+        site.stop(1)
+        site.edit_files({"strandline.schema.registry.url": right})
+        site.start()
+        assert len(Commands(site.bootstrap).values(search)) == 1
+        eventually(lambda: set(site.runs()) - old_runs, "a run with the corrected registry")
+        assert len(Commands(site.bootstrap).values(search)) == 1

@@ -30,7 +30,7 @@ def selector(keys=(), headers=(), conditions=()):
         return struct.pack(">I", len(data)) + data
 
     lists = [map(sized, keys), (sized(name) + sized(value) for name, value in headers), (sized(it.encode()) for it in conditions)]
-    return b"\0\0" + b"".join(struct.pack(">I", len(items)) + b"".join(items) for items in map(list, lists))
+    return b"\0\0" + b"".join(struct.pack(">I", len(items)) + b"".join(items) for items in map(list, lists)) + sized(b"")
 
 
 def tags(fields):
@@ -61,7 +61,7 @@ def read_partition(reader, offset):
     reader.int32()
     data = reader.take(reader.uvarint() - 1)
     fields = {reader.uvarint(): reader.take(reader.uvarint()) for _ in range(reader.uvarint())}
-    scanned, has_index = struct.unpack(">Q?", fields[SCAN_TAG]) if not error else (0, False)
+    scanned, has_index = struct.unpack(">Q?x", fields[SCAN_TAG]) if not error else (0, False)
     return types.SimpleNamespace(
         error=error,
         ends=(high_watermark, last_stable),

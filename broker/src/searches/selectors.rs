@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_hosting::index::Search;
+use strandline_schemas::RegistryAddress;
 use strandline_search::{Selector, SelectorError};
 
 /// A selector that no fetch has used for this long can be dropped.
@@ -22,6 +23,7 @@ const KEY_BYTES: usize = 64;
 pub(super) struct Selectors {
     entries: VecDeque<Entry>,
     has_expiry: bool,
+    broker_registry: RegistryAddress,
 }
 
 #[derive(Debug)]
@@ -32,6 +34,13 @@ struct Entry {
 }
 
 impl Selectors {
+    pub(super) fn new(broker_registry: RegistryAddress) -> Self {
+        Self {
+            broker_registry,
+            ..Self::default()
+        }
+    }
+
     /// Returns the search for a fetch's field. It holds the lock only briefly.
     pub(super) fn find(
         cache: &Mutex<Self>,
@@ -43,7 +52,8 @@ impl Selectors {
         }
         // A slice would keep the connection's whole buffer.
         let field = Bytes::copy_from_slice(field);
-        let search = Arc::new(Search::new(Arc::new(Selector::decode(field.clone())?)));
+        let selector = Arc::new(Selector::decode(field.clone())?);
+        let search = Arc::new(Search::new(selector, cache.lock().broker_registry.clone()));
         cache.lock().insert(Entry {
             field,
             search: Arc::clone(&search),

@@ -27,7 +27,7 @@ pub use connect::{ConnectSchema, Envelope};
 pub use datum::{Datum, Decoded, FieldName, Shape, Undecodable};
 pub use frame::{Frame, Part, SchemaId, without_bom};
 pub use limits::MAX_EXPANDED_BYTES;
-pub use registry::{Registry, RegistryLogin, RegistryUnavailable};
+pub use registry::{Registry, RegistryAddress, RegistryLogin, RegistryUnavailable};
 pub use resolved::{Resolved, Texts, Wanted};
 pub use schema::Schema;
 pub use source::{Format, Source};

@@ -3,6 +3,7 @@
 //! **Retries**: none. Only the registry's own "not found" and an invalid schema make a record
 //! undecodable. Every other failure is an outage, and the caller asks again.
 
+mod address;
 mod http;
 mod load;
 mod misses;
@@ -20,6 +21,7 @@ use crate::frame::{Part, SchemaId};
 use crate::resolved::{Found, Resolved, Texts, Wanted};
 use crate::schema::Schema;
 use crate::source::Source;
+pub use address::RegistryAddress;
 use http::{Failure, Http};
 pub use http::{RegistryLogin, RegistryUnavailable};
 use misses::Misses;
@@ -43,6 +45,7 @@ type Cache = HashMap<(String, SchemaId), (Found, i64)>;
 /// A client of a schema registry.
 #[derive(Debug)]
 pub struct Registry {
+    address: RegistryAddress,
     http: Http,
     clock: Clock,
     cache: Mutex<Cache>,
@@ -55,12 +58,18 @@ impl Registry {
     /// Creates a client without sending a request. Commas separate the URLs of one registry's servers.
     pub fn new(urls: &str, login: RegistryLogin, clock: Clock) -> Self {
         Self {
+            address: RegistryAddress::of(urls),
             http: Http::new(urls, login, clock.clone()),
             clock,
             cache: Mutex::default(),
             misses: Mutex::default(),
             compiler: Arc::new(Semaphore::new(1)),
         }
+    }
+
+    /// Returns what tells this registry from others.
+    pub fn address(&self) -> &RegistryAddress {
+        &self.address
     }
 
     /// Returns the schemas of the first record, and as many of the others as the memory and the registry allow.

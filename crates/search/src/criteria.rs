@@ -1,6 +1,7 @@
 //! What a search asks for, its limits, and its form in a fetch. `docs/formats/broker-requests.md` has the format.
 
 use bytes::{Buf, BufMut, Bytes};
+use strandline_schemas::RegistryAddress;
 
 const VERSION: u8 = 0;
 
@@ -11,6 +12,7 @@ pub const MAX_KEY_BYTES: usize = 16 << 20;
 const MAX_HEADERS: usize = 32;
 const MAX_HEADER_BYTES: usize = 64 << 10;
 const MAX_CONDITION_BYTES: usize = 1000;
+const MAX_REGISTRY_BYTES: usize = 64 << 10;
 
 /// What a user asks for. A record must meet each field that is not empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct Criteria {
     pub conditions: Vec<String>,
     /// Whether a path without `key:` or `value:` starts at the key.
     pub has_key_as_root: bool,
+    /// The registry whose schemas the conditions mean. Without one, that of the brokers applies.
+    pub registry: RegistryAddress,
 }
 
 /// A header that a record must have.
@@ -66,7 +70,8 @@ impl Criteria {
         at_most(condition_bytes, MAX_CONDITION_BYTES, "bytes of conditions")
     }
 
-    pub(crate) fn encode(&self) -> Bytes {
+    /// Returns the field of a fetch.
+    pub fn encode(&self) -> Bytes {
         let mut field = vec![VERSION, self.has_key_as_root.into()];
         put_list(&mut field, &self.keys, |field, key| put_bytes(field, key));
         put_list(&mut field, &self.headers, |field, header| {
@@ -76,6 +81,7 @@ impl Criteria {
         put_list(&mut field, &self.conditions, |field, text| {
             put_bytes(field, text.as_bytes());
         });
+        put_bytes(&mut field, self.registry.to_string().as_bytes());
         field.into()
     }
 
@@ -94,6 +100,9 @@ impl Criteria {
                 })
             })?,
             conditions: take_list(field, take_text)?,
+            registry: RegistryAddress::of(
+                &take_text(field).filter(|urls| urls.len() <= MAX_REGISTRY_BYTES)?,
+            ),
         };
         field.is_empty().then_some(criteria)
     }

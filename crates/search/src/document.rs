@@ -62,19 +62,30 @@ impl Paths {
         }
     }
 
+    /// Returns the paths whose part a registry has decoded.
+    pub(crate) fn with_schema(&self, texts: &Texts) -> PathSet {
+        let parts = texts.iter().zip([self.in_key, self.in_value]);
+        let decoded = parts.filter(|(text, _)| text.is_some());
+        decoded.fold(0, |all, (_, paths)| all | paths)
+    }
+
     /// Visits the values of all paths. Returns the paths whose part is undecodable; their visits mean nothing.
     pub(crate) fn find(&self, record: &Record, texts: &Texts, visit: Visit<'_>) -> PathSet {
         let mut undecodable = 0;
         for (part, active) in [(Part::Key, self.in_key), (Part::Value, self.in_value)] {
-            let walk = Walk {
-                paths: &self.paths,
-                active,
-                depth: 0,
-                visit: &mut *visit,
+            let mut is_valid = |json: &str| {
+                let walk = Walk {
+                    paths: &self.paths,
+                    active,
+                    depth: 0,
+                    visit: &mut *visit,
+                };
+                json.is_empty() || walk.value(json).is_ok()
             };
             let is_decoded = active == 0
-                || json_of(record, part, texts)
-                    .is_some_and(|json| json.is_empty() || walk.value(json).is_ok());
+                || json_of(record, part, texts).is_some_and(|json| {
+                    is_valid(json) || quote_non_finite(json).is_some_and(|json| is_valid(&json))
+                });
             if !is_decoded {
                 undecodable |= active;
             }
@@ -104,6 +115,28 @@ fn json_of<'a>(record: &'a Record, part: Part, texts: &'a Texts) -> Option<&'a s
         None if Frame::of(record, part).is_some() => None,
         None => str::from_utf8(without_bom(bytes.as_deref().unwrap_or_default())).ok(),
     }
+}
+
+/// Python writes `NaN` and `Infinity` into JSON without quotes. Returns `None` if the text has no such word.
+fn quote_non_finite(json: &str) -> Option<String> {
+    let mut quoted = String::new();
+    let mut copied = 0;
+    let mut is_in_string = false;
+    let mut at = 0;
+    while let Some(rest @ [first, ..]) = json.as_bytes().get(at..) {
+        let words = ["NaN", "Infinity", "-Infinity"];
+        if !is_in_string
+            && let Some(word) = words.iter().find(|word| rest.starts_with(word.as_bytes()))
+        {
+            quoted.extend([&json[copied..at], "\"", word, "\""]);
+            copied = at + word.len();
+            at = copied;
+        } else {
+            is_in_string ^= *first == b'"';
+            at += if *first == b'\\' { 2 } else { 1 };
+        }
+    }
+    (copied > 0).then(|| quoted + &json[copied..])
 }
 
 /// Reads one JSON value, which the first `depth` steps of the `active` paths lead to.

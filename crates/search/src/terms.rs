@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use strandline_config::IndexField;
 use strandline_records::Record;
-use strandline_schemas::{Part, Texts};
+use strandline_schemas::{Part, RegistryAddress, Texts};
 use twox_hash::XxHash3_64;
 
 use crate::document::{Paths, positions};
@@ -34,6 +34,8 @@ pub struct Indexer {
     paths: Paths,
     /// In the order of `paths`.
     path_hashes: Vec<FieldHash>,
+    /// The registry that has decoded the records of a run.
+    registry: RegistryAddress,
 }
 
 /// Hashes the values of one field.
@@ -50,6 +52,7 @@ impl Indexer {
             key: None,
             headers: BTreeMap::new(),
             path_hashes: Vec::new(),
+            registry: RegistryAddress::default(),
             paths: Paths::new(paths.cloned().collect()),
         };
         for field in fields {
@@ -66,8 +69,23 @@ impl Indexer {
 
     /// Returns the indexer that has built a run, or `None` if this release does not know its version or its fields.
     pub fn of_run(terms_version: u8, text: &str) -> Option<Self> {
-        let fields = IndexField::parse_list(text).ok()?;
-        (terms_version == TERMS_VERSION).then(|| Self::new(&fields))
+        let (fields, urls) = text.split_once('\n').unwrap_or((text, ""));
+        let fields = IndexField::parse_list(fields).ok()?;
+        (terms_version == TERMS_VERSION).then(|| Self {
+            registry: RegistryAddress::of(urls),
+            ..Self::new(&fields)
+        })
+    }
+
+    /// Returns what a run stores for [`Indexer::of_run`]. It names the registry only if the terms depend on it.
+    pub fn run_text(fields: &[IndexField], registry: Option<&RegistryAddress>) -> String {
+        let names = Vec::from_iter(fields.iter().map(ToString::to_string)).join(",");
+        match registry {
+            Some(registry) if fields.iter().any(|field| field.path().is_some()) => {
+                format!("{names}\n{registry}")
+            }
+            _ => names,
+        }
     }
 
     /// Returns the parts whose texts [`Indexer::terms`] needs, if they name a schema.
@@ -92,10 +110,13 @@ impl Indexer {
         for position in positions(undecodable) {
             emit(self.path_hashes[position].of_undecodable());
         }
+        for position in positions(self.paths.with_schema(texts)) {
+            emit(self.path_hashes[position].of_any_with_schema());
+        }
     }
 
-    /// Returns `None` if the selector has no equality on one of the fields.
-    pub fn query(&self, selector: &Selector) -> Option<TermQuery> {
+    /// Returns `None` if the selector has no equality on one of the fields. The search decodes with `registry`.
+    pub fn query(&self, selector: &Selector, registry: &RegistryAddress) -> Option<TermQuery> {
         let criteria = selector.criteria();
         let mut groups = Vec::<Vec<Term>>::new();
         if let Some(hash) = self.key.filter(|_| !criteria.keys.is_empty()) {
@@ -110,7 +131,11 @@ impl Indexer {
                 && let Some(position) = self.paths.position_covering(&condition.path)
             {
                 let hash = self.path_hashes[position];
-                groups.push(vec![hash.of_text(text), hash.of_undecodable()]);
+                let mut group = vec![hash.of_text(text), hash.of_undecodable()];
+                if !self.registry.is_empty() && !self.registry.is_same(registry) {
+                    group.push(hash.of_any_with_schema());
+                }
+                groups.push(group);
             }
         }
         groups.iter_mut().for_each(|group| group.sort_unstable());
@@ -148,5 +173,10 @@ impl FieldHash {
     /// No text has this byte.
     fn of_undecodable(self) -> Term {
         self.of_bytes(&[0xff])
+    }
+
+    /// Finds the records that another registry could decode differently. No text has this byte.
+    fn of_any_with_schema(self) -> Term {
+        self.of_bytes(&[0xfe])
     }
 }

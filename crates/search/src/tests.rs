@@ -4,9 +4,9 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use strandline_config::IndexField;
 use strandline_records::Record;
-use strandline_schemas::{Part, Texts};
+use strandline_schemas::{Part, RegistryAddress, Texts};
 
-use crate::{Criteria, Header, Indexer, MAX_KEYS, Selector, SelectorError, Verdict};
+use crate::{Criteria, Header, Indexer, MAX_KEYS, Selector, SelectorError, TERMS_VERSION, Verdict};
 
 const ORDER: &str = r#"{"id": 9007199254740993, "total": "12.50", "paid": true, "note": null, "a.b": 1, "zip": "01067",
     "to": {"city": "K\u00f6ln Ost"}, "items": [{"sku": "x"}, {"sku": "y"}], "day": "2026-03-01", "n\u0061me": 1e2}"#;
@@ -173,7 +173,8 @@ fn is_candidate(fields: &str, selector: &Selector, record: &Record) -> Option<bo
     let mut terms = Vec::new();
     indexer.terms(record, &Texts::default(), &mut |term| terms.push(term));
     let has_one = |group: &Vec<u64>| group.iter().any(|term| terms.contains(term));
-    Some(indexer.query(selector)?.groups.iter().all(has_one))
+    let query = indexer.query(selector, &RegistryAddress::default())?;
+    Some(query.groups.iter().all(has_one))
 }
 
 #[test]
@@ -192,7 +193,38 @@ fn only_an_equality_on_an_indexed_field_excludes_records() {
     assert_eq!(candidate("id > 1 and key:id = 1 and paid = true"), None);
 }
 
-const VALUES: &str = r#"(-?[017]{1,2}(\.[05]0?)?(e[12])?|true|null|"[017a]{1,2}(\.0)?"|"\\u0031"|"\\ud800"|\{\}|\{"\\ud800":1\}|\{"\t":1\}|1e999)"#;
+// SE-7
+#[test]
+fn a_run_excludes_a_record_with_a_schema_only_for_its_own_registry() {
+    let own = RegistryAddress::of("http://own");
+    let text = Indexer::run_text(&IndexField::parse_list("value:id").unwrap(), Some(&own));
+    let indexer = Indexer::of_run(TERMS_VERSION, &text).unwrap();
+    let is_candidate = |texts: &Texts, urls| {
+        let mut terms = Vec::new();
+        indexer.terms(&record("k", "{}"), texts, &mut |term| terms.push(term));
+        let query = indexer.query(&conditions("id = 7").unwrap(), &RegistryAddress::of(urls));
+        query.unwrap().groups[0]
+            .iter()
+            .any(|term| terms.contains(term))
+    };
+    let decoded = [None, Some(Ok(r#"{"clicks": 7}"#.to_owned()))];
+    assert!(!is_candidate(&decoded, "http://alias,http://own"));
+    assert!(is_candidate(&decoded, "http://other") && is_candidate(&decoded, ""));
+    assert!(!is_candidate(&Texts::default(), "http://other"));
+}
+
+#[test]
+fn numbers_that_python_writes_hide_no_field() {
+    let order = record(
+        "k",
+        r#"{"a": "\" NaN é", "b": [NaN, -Infinity], "c": Infinity, "id": 7}"#,
+    );
+    let all = r#"id = 7 and a = '" NaN é' and b[0] = NaN and b[1] = -Infinity and c = Infinity"#;
+    assert_eq!(verdict(all, &order), Verdict::Match);
+    assert_eq!(verdict("c > 1", &order), Verdict::NoMatch);
+}
+
+const VALUES: &str = r#"(-?[017]{1,2}(\.[05]0?)?(e[12])?|true|null|"[017a]{1,2}(\.0)?"|"\\u0031"|"\\ud800"|\{\}|\{"\\ud800":1\}|\{"\t":1\}|1e999|NaN)"#;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(5000))]

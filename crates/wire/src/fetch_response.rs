@@ -311,6 +311,7 @@ mod tests {
             scan: (version >= 12 && i == 2).then_some(ScanReport {
                 scanned_bytes: 7,
                 has_index: true,
+                has_other_registry: false,
             }),
             records_bytes: records.len(),
         };

@@ -12,6 +12,8 @@ pub struct ScanReport {
     pub scanned_bytes: u64,
     /// Whether the topic's `strandline.index` has a field that serves the selector.
     pub has_index: bool,
+    /// Whether the broker lacks the selector's registry, and so passes on all records with a schema.
+    pub has_other_registry: bool,
 }
 
 impl ScanReport {
@@ -20,6 +22,7 @@ impl ScanReport {
         let mut field = Vec::new();
         field.put_u64(self.scanned_bytes);
         field.put_u8(self.has_index.into());
+        field.put_u8(self.has_other_registry.into());
         field.into()
     }
 
@@ -28,6 +31,7 @@ impl ScanReport {
         Some(Self {
             scanned_bytes: field.try_get_u64().ok()?,
             has_index: field.try_get_u8().ok()? != 0,
+            has_other_registry: field.try_get_u8().ok()? != 0,
         })
     }
 }

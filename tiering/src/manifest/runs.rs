@@ -25,7 +25,7 @@ const MIN_ENTRY_BYTES: usize = 99;
 pub struct RunFields {
     /// Names the way in which values became terms.
     pub terms_version: u8,
-    /// The fields, in their canonical text.
+    /// The fields in their canonical text, and the registry that has decoded them.
     pub text: String,
 }
 

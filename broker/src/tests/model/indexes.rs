@@ -63,7 +63,10 @@ fn search_for(keys: &[Offset]) -> Search {
         keys: keys.iter().map(|key| key.to_string().into()).collect(),
         ..Criteria::default()
     };
-    Search::new(Arc::new(Selector::new(criteria).unwrap()))
+    Search::new(
+        Arc::new(Selector::new(criteria).unwrap()),
+        Default::default(),
+    )
 }
 
 async fn candidates(world: &World, search: &Search) -> Vec<Offset> {

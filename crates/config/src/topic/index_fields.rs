@@ -57,6 +57,14 @@ impl IndexField {
         }
     }
 
+    /// Returns `true` if an index of this field also finds records by `other`.
+    pub fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Field(own), Self::Field(other)) => own.covers(other),
+            _ => self == other,
+        }
+    }
+
     /// Returns the path, if the key or the value must be decoded.
     pub fn path(&self) -> Option<&FieldPath> {
         match self {

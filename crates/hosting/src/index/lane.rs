@@ -77,7 +77,8 @@ impl Indexes {
         let led = LedPartition::of(partition)?;
         let config = partition.config();
         let remote = partition.chain().get();
-        let Some(fields) = fields_of(&config).filter(|_| config.remote_storage_enable) else {
+        let Some(fields) = fields_of(partition, &config).filter(|_| config.remote_storage_enable)
+        else {
             let has_runs = remote.is_some_and(|remote| !remote.runs().list().is_empty());
             if has_runs && config.remote_storage_enable {
                 self.known.insert(partition.identity());
@@ -240,7 +241,7 @@ impl Context {
         }
         let remote = partition.chain().open().await?;
         lineage::check(partition, &remote, led.epoch())?;
-        let Some(fields) = fields_of(&config) else {
+        let Some(fields) = fields_of(partition, &config) else {
             led.check_chain(&remote).await?;
             return job::prune(partition, led, &remote, None).await;
         };

@@ -14,7 +14,7 @@ use crate::partition::Partition;
 /// Returns `None` unless this broker leads the partition, and its topic has `strandline.index`.
 pub fn reach(partition: &Arc<Partition>) -> Option<Reach> {
     let config = partition.config();
-    let fields = fields_of(&config)?;
+    let fields = fields_of(partition, &config)?;
     let led = LedPartition::of(partition)?;
     let log = partition.log.offsets();
     let offsets = log.log_start..log.high_watermark.max(log.log_start);

@@ -8,8 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::TopicConfig;
+use strandline_config::{IndexField, TopicConfig};
 use strandline_partition::work::Key;
+use strandline_schemas::RegistryAddress;
 use strandline_search::{Indexer, Selector};
 use strandline_tiering::{Candidates, RemotePartition, RunBuilder, RunFields, TermGroups};
 use strandline_types::{Offset, millis_or_zero};
@@ -27,6 +28,7 @@ const LOCAL_WAIT_MS: i64 = 3000;
 /// A selector, and what the indexes have found for it. The fetches of one search should share it.
 pub struct Search {
     selector: Arc<Selector>,
+    broker_registry: RegistryAddress,
     /// `None` for fields that do not serve the selector.
     terms: Mutex<HashMap<RunFields, Option<TermGroups>>>,
     tested: Mutex<HashMap<Key, Arc<AsyncMutex<Tested>>>>,
@@ -44,9 +46,10 @@ struct Tested {
 
 impl Search {
     /// Creates a search. It hashes the selector's values only once it meets an index.
-    pub fn new(selector: Arc<Selector>) -> Self {
+    pub fn new(selector: Arc<Selector>, broker_registry: RegistryAddress) -> Self {
         Self {
             selector,
+            broker_registry,
             terms: Mutex::default(),
             tested: Mutex::default(),
             waiting_since_ms: Mutex::default(),
@@ -58,9 +61,17 @@ impl Search {
         &self.selector
     }
 
+    /// Returns `true` if the client has named a registry that is not the broker's. Only the client may then decode (SE-7).
+    pub fn has_other_registry(&self) -> bool {
+        let wanted = &self.selector.criteria().registry;
+        !wanted.is_empty() && !wanted.is_same(&self.broker_registry)
+    }
+
     /// Returns `true` if the topic's `strandline.index` has a field that serves the selector.
     pub fn is_served(&self, config: &TopicConfig) -> bool {
-        fields_of(config).is_some_and(|fields| self.term_groups(&fields).is_some())
+        let useful = Indexer::useful_fields(&self.selector);
+        let serves = |field: &IndexField| useful.iter().any(|useful| field.covers(useful));
+        config.index_fields().iter().any(serves)
     }
 
     /// Returns the ascending parts of `offsets` that may have a selected or undecodable record. Without a
@@ -76,8 +87,8 @@ impl Search {
 
     async fn narrow(&self, partition: &Arc<Partition>, offsets: Range<Offset>) -> Option<Ranges> {
         let config = partition.config();
-        let fields =
-            fields_of(&config).filter(|_| config.remote_storage_enable && !offsets.is_empty())?;
+        let fields = fields_of(partition, &config)
+            .filter(|_| config.remote_storage_enable && !offsets.is_empty())?;
         let terms = self.term_groups(&fields)?;
         // A follower's manifest may list the runs of records that were replaced since.
         let led = LedPartition::of(partition)?;
@@ -160,7 +171,11 @@ impl Search {
             return terms.clone();
         }
         let indexer = Indexer::of_run(fields.terms_version, &fields.text);
-        let query = indexer.and_then(|indexer| indexer.query(&self.selector));
+        let registry = match &self.selector.criteria().registry {
+            wanted if wanted.is_empty() => &self.broker_registry,
+            wanted => wanted,
+        };
+        let query = indexer.and_then(|indexer| indexer.query(&self.selector, registry));
         let terms = query.map(|query| TermGroups::new(&query.groups));
         known.insert(fields.clone(), terms.clone());
         terms

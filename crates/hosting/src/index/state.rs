@@ -10,12 +10,14 @@ use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_config::TopicConfig;
 use strandline_partition::work::Kind;
-use strandline_search::TERMS_VERSION;
+use strandline_schemas::Registry;
+use strandline_search::{Indexer, TERMS_VERSION};
 use strandline_tiering::{RecordsVersion, RemotePartition, RunBuilder, RunFields, RunLimits};
 use strandline_types::Offset;
 
 use super::ranges::{self, Ranges};
 use crate::led_partition::LedPartition;
+use crate::partition::Partition;
 
 /// An operator may have put a missing object back by then.
 const UNREADABLE_MS: i64 = 3_600_000;
@@ -172,14 +174,16 @@ impl Drop for Recent {
 }
 
 /// Returns `None` if the topic has no index.
-pub(super) fn fields_of(config: &TopicConfig) -> Option<RunFields> {
+pub(super) fn fields_of(partition: &Partition, config: &TopicConfig) -> Option<RunFields> {
     if config.strandline_index.is_empty() {
         return None;
     }
-    let names = Vec::from_iter(config.index_fields().iter().map(ToString::to_string));
-    (!names.is_empty()).then(|| RunFields {
+    let fields = config.index_fields();
+    let resources = partition.broker_context.index_resources.get();
+    let registry = resources.and_then(|resources| resources.registry.as_deref());
+    (!fields.is_empty()).then(|| RunFields {
         terms_version: TERMS_VERSION,
-        text: names.join(","),
+        text: Indexer::run_text(&fields, registry.map(Registry::address)),
     })
 }
 

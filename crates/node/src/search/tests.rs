@@ -195,7 +195,7 @@ fn selector(has_keys: bool, has_header: bool, has_condition: bool) -> Arc<Select
         keys: Vec::from_iter(["", "a"].map(Bytes::from).into_iter().filter(|_| has_keys)),
         headers: Vec::from_iter(has_header.then_some(header)),
         conditions: Vec::from_iter(has_condition.then(|| "n = 1".to_owned())),
-        has_key_as_root: false,
+        ..Criteria::default()
     };
     Arc::new(Selector::new(criteria).unwrap())
 }

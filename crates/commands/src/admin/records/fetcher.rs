@@ -23,7 +23,7 @@ use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::admin::records::find::filter::Filter;
-use crate::admin::records::find::scans::{Scans, index_advice};
+use crate::admin::records::find::scans::{Scans, advice};
 use crate::admin::records::sink::{FetchSizes, PartitionName, Sink};
 use crate::admin::user_text::note;
 use crate::exit::print_error;
@@ -275,10 +275,10 @@ impl<'a> Fetcher<'a> {
             _ => Duration::ZERO,
         };
         let (topic, _) = place;
-        if self.scans.add(topic, report, elapsed)
-            && let Some(advice) = index_advice(topic, self.filter.selector())
-        {
-            note(&advice);
+        if self.scans.add(topic, report, elapsed) {
+            for line in advice(topic, self.filter.selector(), report) {
+                note(&line);
+            }
         }
     }
 

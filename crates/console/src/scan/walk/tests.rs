@@ -41,7 +41,7 @@ impl Leader {
     fn fetch(self, log: &Log, window: &mut Window) -> Passed {
         let mut report = ScanReport {
             has_index: self.has_index,
-            scanned_bytes: 0,
+            ..ScanReport::default()
         };
         let mut next = window.cursor.end;
         for (&offset, &is_match) in log.candidates.range(window.cursor.next..next) {

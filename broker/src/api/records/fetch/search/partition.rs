@@ -78,6 +78,7 @@ impl<'p> PartitionScan<'p> {
     }
 
     pub(super) async fn run(&mut self, scan: &Scan<'_>) {
+        self.report.has_other_registry = scan.search.has_other_registry();
         self.report.has_index = self.has_index(scan);
         let Some(source) = self.source.take() else {
             return;
@@ -175,7 +176,8 @@ impl<'p> PartitionScan<'p> {
         // A gap can reach beyond the visible records.
         loaded.batches.end_offset = loaded.batches.end_offset.min(self.upper);
         let selector = Arc::clone(scan.search.selector());
-        let has_registry = scan.context.broker.searches.has_registry();
+        let has_registry =
+            scan.context.broker.searches.has_registry() && !scan.search.has_other_registry();
         let filter = BatchFilter::new(selector, start, loaded.batches, has_registry);
         let filtered = scan.filter(source.id(), filter, &self.room).await;
         drop(loaded.turn);

@@ -83,7 +83,9 @@ impl<'a> Scan<'a> {
 
     /// Reserves a read for a partition, and returns its size. Returns `None` if the fetch must end.
     pub(super) fn begin_read(&self, room: &Mutex<Room>) -> Option<usize> {
-        let is_early = self.context.broker.clock.instant() < self.last_start;
+        // Slow lookups in the index must not use up the time of each fetch.
+        let is_early = self.context.broker.clock.instant() < self.last_start
+            || self.spent.lock().scanned_bytes == 0;
         is_early.then(|| self.budget.lock().begin_read(&mut room.lock()))?
     }
 

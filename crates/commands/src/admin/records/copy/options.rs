@@ -7,6 +7,7 @@ use serde_json::json;
 use strandline_node::text::position::Position;
 use strandline_node::text::units::duration_ms;
 use strandline_records::Compression;
+use strandline_search::Criteria;
 use twox_hash::XxHash3_64;
 
 use crate::admin::records::find::filter::Filter;
@@ -78,7 +79,12 @@ impl CopyOptions {
 
     /// Returns the group that has the copy's progress. Only arguments that change the copied records count.
     pub(super) fn group(&self, source_cluster: &str, filter: &Filter) -> String {
-        let selector = filter.encoded().map(|field| XxHash3_64::oneshot(field));
+        // Another machine can know the registry by another URL.
+        let criteria = Criteria {
+            registry: Default::default(),
+            ..filter.selector().criteria().clone()
+        };
+        let selector = XxHash3_64::oneshot(&criteria.encode());
         let is_decoding = filter.has_registry() && !filter.selector().decoded_parts().is_empty();
         let arguments = json!([
             source_cluster,

@@ -9,6 +9,7 @@ use clap::Args;
 use strandline_env::Clock;
 use strandline_node::registry_login;
 use strandline_schemas::Registry;
+use strandline_schemas::RegistryAddress;
 use strandline_search::{Criteria, Header, KeyEncoding, Selector};
 
 use crate::admin::connect::{choose, report_unused};
@@ -43,15 +44,17 @@ pub(crate) struct SelectorOptions {
 impl SelectorOptions {
     /// Reads the file of keys, and checks the selectors.
     pub(crate) fn filter(&self, connect: &ConnectOptions) -> Result<Filter, AdminError> {
+        let url = self.schema_registry.as_deref();
+        let decoding_url = url.filter(|_| !self.conditions.is_empty());
         let criteria = Criteria {
             keys: self.keys()?,
             headers: self.header.clone(),
             conditions: self.conditions.clone(),
             has_key_as_root: false,
+            registry: RegistryAddress::of(decoding_url.unwrap_or_default()),
         };
         let selector =
             Selector::new(criteria).map_err(|error| AdminError::usage(error.to_string()))?;
-        let url = self.schema_registry.as_deref();
         let registry = url.map(|url| registry(url, connect)).transpose()?;
         Ok(Filter::new(selector, registry))
     }

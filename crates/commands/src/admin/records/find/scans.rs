@@ -25,7 +25,7 @@ impl<'a> Scans<'a> {
     /// Counts a report after the search has taken `elapsed`. Returns `true` once for a slow topic.
     pub(crate) fn add(&mut self, topic: &'a str, report: ScanReport, elapsed: Duration) -> bool {
         self.bytes = self.bytes.saturating_add(report.scanned_bytes);
-        if report.has_index {
+        if report.has_index && !report.has_other_registry {
             return false;
         }
         let bytes = self.unindexed_bytes.entry(topic).or_default();
@@ -38,12 +38,22 @@ impl<'a> Scans<'a> {
     }
 }
 
-/// Returns `None` if no index can serve the selector.
-pub(crate) fn index_advice(topic: &str, selector: &Selector) -> Option<String> {
-    let field = Indexer::useful_fields(selector).into_iter().next()?;
-    Some(format!(
-        "topic {topic} has no index for this search, so the brokers scan it: add {field} to its setting strandline.index"
-    ))
+/// Returns what would make a slow search faster.
+pub(crate) fn advice(topic: &str, selector: &Selector, report: ScanReport) -> Vec<String> {
+    let mut advice = Vec::new();
+    if !report.has_index
+        && let Some(field) = Indexer::useful_fields(selector).first()
+    {
+        advice.push(format!(
+            "topic {topic} has no index for this search, so the brokers scan it: add {field} to its setting strandline.index"
+        ));
+    }
+    if report.has_other_registry {
+        advice.push(format!(
+            "the brokers send all records of topic {topic} that have a schema, because their strandline.schema.registry.url lacks this registry: if it has another URL of the same one, add that to --schema-registry after a comma"
+        ));
+    }
+    advice
 }
 
 #[cfg(test)]
@@ -55,6 +65,7 @@ mod tests {
         let report = |scanned_bytes, has_index| ScanReport {
             scanned_bytes,
             has_index,
+            has_other_registry: false,
         };
         let mut scans = Scans::default();
         assert!(!scans.add("indexed", report(SLOW_BYTES, true), SLOW_TIME));
