@@ -243,9 +243,9 @@ groups:
           summary: "More than 5 % of the produce requests to {{ $labels.instance }} take over 100 ms"
           runbook_url: docs/operations/alerts.md#strandlineproducelatency
       - alert: StrandlineConsumerLag
-        # Groups that have had no member for a day count as abandoned.
+        # Groups that have had no member for a day count as abandoned. The group of a copy only stores its progress.
         expr: >-
-          max by (job, namespace, group, topic) (strandline_group_lag_seconds{job="strandline"}) > 600
+          max by (job, namespace, group, topic) (strandline_group_lag_seconds{job="strandline", group!~"strandline-copy-.*"}) > 600
           and on (job, namespace, group) max_over_time(strandline_group_members{job="strandline"}[1d]) > 0
         for: 5m
         labels: {severity: warning}

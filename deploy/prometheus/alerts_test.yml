@@ -334,6 +334,8 @@ tests:
       - {series: 'strandline_group_members{job="strandline",instance="a",group="crashed"}', values: 2 0x9}
       - {series: 'strandline_group_lag_seconds{job="strandline",instance="a",group="abandoned",topic="t",partition="0"}', values: 9000x10}
       - {series: 'strandline_group_members{job="strandline",instance="a",group="abandoned"}', values: 0x10}
+      - {series: 'strandline_group_lag_seconds{job="strandline",instance="a",group="strandline-copy-t-0",topic="t",partition="0"}', values: 9000x10}
+      - {series: 'strandline_group_members{job="strandline",instance="a",group="strandline-copy-t-0"}', values: 1 0x9}
     alert_rule_test:
       - {alertname: StrandlineConsumerLag, eval_time: 5m}
       - alertname: StrandlineConsumerLag

@@ -164,3 +164,10 @@ def test_produce_creates_the_partitions_of_its_lines(commands):
     for topic, index in (("grown", 10), ("typo", 1_000_000)):
         line = json_lines([{"partition": index, "value": "x"}])
         assert f"no partition {index}" in commands.error(f"produce {topic} --json --create", stdin=line)
+
+
+def test_structured_keys_are_no_failure_if_another_topic_has_a_match(commands):
+    fill(commands, "pair-plain", [{"key": "7", "value": "a"}])
+    fill(commands, "pair-json", [{"key": '{"id":7}', "value": "b"}])
+    assert "seem to be JSON" in commands.warnings("consume --topics pair-.* --key 7")
+    assert "seem to be JSON" in commands.error("consume --topics pair-.* --key 8")

@@ -1,4 +1,4 @@
-"""`topics copy` keeps records as they are, and continues without a duplicate or a gap (SE-34 to SE-38)."""
+"""`topics copy` keeps records as they are, and continues without a duplicate or a gap (SE-34 to SE-39)."""
 
 import base64
 import contextlib
@@ -59,7 +59,7 @@ def test_a_copy_in_another_cluster_equals_its_source(commands, broker, tmp_path,
         {"partition": 2, "timestamp": -1, "key": "", "value": None},
         {"partition": 0, "timestamp": 5, "key": "large", "value": base64.b64encode(random.randbytes(1_500_000)).decode()},
     ]
-    fill(commands, "exact", records, "-p 4 --set cleanup.policy=compact --set max.message.bytes=3000000")
+    fill(commands, "exact", records, "-p 4 --set cleanup.policy=compact --set max.message.bytes=3000000 --set min.compaction.lag.ms=1d")
     assert commands.run("topics copy exact exact --target-profile other") == b"copied 3 records from topic exact to topic exact\n"
     assert contents(other, "exact") == contents(commands, "exact")
     assert len(other.result("topics describe exact")["partitions"]) == 4
@@ -67,6 +67,7 @@ def test_a_copy_in_another_cluster_equals_its_source(commands, broker, tmp_path,
         "cleanup.policy": "compact",
         "max.message.bytes": "3000000",
         "message.timestamp.type": "CreateTime",
+        "min.compaction.lag.ms": "86400000",
         "retention.ms": "-1",
     }
     assert expected.items() <= settings(other, "exact").items()
@@ -228,6 +229,66 @@ def test_a_killed_copy_continues_after_compaction_of_its_source(operate):
 
             eventually(is_compacted, "the compaction")
             commands.run(line)
-        copied = [int(value) for value in commands.values("target")]
+        copied = [int(value) for value in commands.values("target") if value != "later"]
         assert copied == sorted(set(copied))
         assert set(range(1, 200, 2)) | {0, 198} <= set(copied)
+
+
+def test_a_copy_of_a_live_compacted_topic_has_every_key(operate):
+    with relayed(operate(1, QUICK_GROUPS)) as relay:
+        commands = Commands(relay.address)
+        fill(commands, "source", numbered(5, step_ms=100), "--set remote.storage.enable=false")
+        relay.site.alter("source", QUICKLY_COMPACTED)
+        with killed_at_second_batch(relay, commands, "topics copy source target --pace 0.1x"):
+            commands.run("produce source -k :", stdin=b"k3:new\n")
+
+            def is_compacted():
+                commands.run("produce source -k :", stdin=b"roll:later\n")
+                return "k3=3" not in commands.values("source -k =")
+
+            eventually(is_compacted, "the compaction")
+            producer = load.producer(commands.bootstrap, transactional_id="open")
+            producer.init_transactions(LIMIT_S)
+            producer.begin_transaction()
+            producer.produce("source", "hidden", "open")
+            assert producer.flush(LIMIT_S) == 0
+            commands.run("topics copy source target")
+        assert {"k0=0", "k1=1", "k2=2", "k3=new", "k4=4"} <= set(commands.values("target -k ="))
+        assert "already complete" in commands.warnings("topics copy source target")
+        assert "may be missing" in commands.warnings("topics copy source part --to 5")
+
+
+def test_a_transaction_that_ends_during_the_copy_is_copied(operate):
+    with relayed(operate(1, QUICK_GROUPS)) as relay:
+        commands = Commands(relay.address)
+        fill(commands, "source", numbered(1))
+        producer = load.producer(commands.bootstrap, transactional_id="job")
+        producer.init_transactions(LIMIT_S)
+        producer.begin_transaction()
+        producer.produce("source", "late")
+        assert producer.flush(LIMIT_S) == 0
+        is_held, is_committed = threading.Event(), threading.Event()
+
+        def hold(call):
+            if call.api == "Produce":
+                is_held.set()
+                is_committed.wait(LIMIT_S)
+
+        relay.change = hold
+        with commands.start("topics copy source target") as copy:
+            assert is_held.wait(LIMIT_S)
+            producer.commit_transaction(LIMIT_S)
+            eventually(lambda: "late" in commands.values("source"), "the marker")
+            is_committed.set()
+            assert copy.wait(LIMIT_S) == 0
+        assert commands.values("target") == ["0", "late"]
+
+
+def test_a_finished_copy_fails_again_for_wrong_keys_or_an_age_with_append(commands):
+    fill(commands, "structured", [{"key": '{"id":7}', "value": "a"}])
+    for _ in range(2):
+        assert "seem to be JSON" in commands.error("topics copy structured none --key 7")
+    commands.run("topics create nightly -p 2")
+    line = "topics copy structured nightly --from -1d --append"
+    assert "has more partitions" in commands.warnings(line)
+    assert "give --from and --to as times" in commands.error(line)

@@ -145,7 +145,8 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         let mut has_problems = fetcher.has_omissions() || printer.undecoded > 0;
         if printer.wants_more() && !options.follow {
             omissions.iter().for_each(|omission| print_error(omission));
-            has_problems |= key_schema::warn(router, &fetcher.filter, &ranges).await;
+            let has_wrong_keys = key_schema::warn(router, &fetcher.filter, &ranges).await;
+            has_problems |= has_wrong_keys && fetcher.filter.findings.topics.is_empty();
         }
         Ok(Output {
             text: String::new(),

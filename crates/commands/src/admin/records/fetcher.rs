@@ -33,6 +33,10 @@ use crate::progress::{count, size};
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// A search may need several reads from the bucket before it has any result.
 const SEARCH_WAIT_MS: i32 = 1000;
+/// At the end of the log, a larger selector costs more than the few records that it saves.
+const MAX_FOLLOWING_SELECTOR_BYTES: usize = 64 << 10;
+/// A partition with at most this many unread offsets is at the end of the log.
+const MAX_FOLLOWING_OFFSETS: i64 = 2000;
 
 pub(super) struct Fetcher<'a> {
     pub(super) router: &'a Router,
@@ -207,6 +211,13 @@ impl<'a> Fetcher<'a> {
         }
     }
 
+    fn is_following(&self, place: PartitionName<'a>) -> bool {
+        let known = self.cursors.get(&place).zip(self.visible_ends.get(&place));
+        known.is_some_and(|(cursor, end)| {
+            cursor.end == Offset::MAX && end - cursor.next <= MAX_FOLLOWING_OFFSETS
+        })
+    }
+
     fn limits(&self, sizes: FetchSizes, has_backlog: bool) -> FetchLimits {
         let wait_ms = match has_backlog {
             true if self.filter.encoded().is_some() => self.read_wait_ms.max(SEARCH_WAIT_MS),
@@ -232,7 +243,13 @@ impl<'a> Fetcher<'a> {
         let wanted = Vec::from_iter(partitions.iter().map(|scanned| scanned.wanted));
         let ids = BTreeMap::from_iter(wanted.iter().map(|&(topic, id, ..)| (topic, id)));
         let names = BTreeMap::from_iter(ids.iter().map(|(topic, id)| (*id, *topic)));
-        let response = match self.filter.encoded() {
+        let is_following = wanted
+            .iter()
+            .all(|&(topic, _, index, ..)| self.is_following((topic, index)));
+        let selector = self.filter.encoded();
+        let selector =
+            selector.filter(|field| !is_following || field.len() <= MAX_FOLLOWING_SELECTOR_BYTES);
+        let response = match selector {
             Some(selector) => {
                 let request = Search {
                     selector: selector.clone(),

@@ -58,6 +58,8 @@ pub(super) struct Progress {
     checkpoints: BTreeMap<i32, Checkpoint>,
     /// Whether a run has passed records that were undecodable or deleted.
     pub(super) has_omissions: bool,
+    /// Whether the ends must still be raised, because the source is compacted.
+    is_catching_up: bool,
     /// The partitions whose saved checkpoints are older.
     unsaved: BTreeSet<i32>,
 }
@@ -76,6 +78,8 @@ struct Saved {
     plan: Plan,
     checkpoint: Checkpoint,
     has_omissions: bool,
+    #[serde(default)]
+    is_catching_up: bool,
 }
 
 impl Progress {
@@ -86,6 +90,7 @@ impl Progress {
             unsaved: checkpoints.keys().copied().collect(),
             checkpoints,
             has_omissions: false,
+            is_catching_up: false,
         }
     }
 
@@ -117,6 +122,7 @@ impl Progress {
         Ok(Some(Self {
             plan,
             has_omissions: all.values().any(|saved| saved.has_omissions),
+            is_catching_up: all.values().any(|saved| saved.is_catching_up),
             checkpoints: all
                 .into_iter()
                 .map(|(index, saved)| (index, saved.checkpoint))
@@ -139,6 +145,25 @@ impl Progress {
         let all = self.checkpoints.iter();
         let ranges = all.map(|(index, own)| (*index, own.next..own.end));
         ranges.filter(|(_, offsets)| !offsets.is_empty()).collect()
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.remaining().is_empty() && !self.is_catching_up
+    }
+
+    pub(super) fn is_catching_up(&self) -> bool {
+        self.is_catching_up
+    }
+
+    pub(super) fn set_catching_up(&mut self, is_catching_up: bool) {
+        if self.is_catching_up != is_catching_up {
+            self.is_catching_up = is_catching_up;
+            self.unsaved.extend(self.checkpoints.keys());
+        }
+    }
+
+    pub(super) fn raise_end(&mut self, index: i32, end: Offset) {
+        self.change(index, |own| own.end = own.end.max(end));
     }
 
     /// Returns the source's offsets of each pending batch.
@@ -182,6 +207,7 @@ impl Progress {
                 plan: self.plan.clone(),
                 checkpoint,
                 has_omissions: self.has_omissions,
+                is_catching_up: self.is_catching_up,
             };
             Ok(Commit {
                 partition: *index,
@@ -271,6 +297,21 @@ mod tests {
         progress.mark_saved();
         assert_eq!(Progress::load(&commits, "target"), Ok(Some(progress)));
         assert_eq!(Progress::load(&commits, "recreated"), Ok(None));
+    }
+
+    #[test]
+    fn a_copy_that_is_catching_up_is_incomplete_between_its_passes() {
+        let mut progress = begin();
+        progress.set_catching_up(true);
+        progress.pass(0, 100);
+        progress.pass(4, 100);
+        let saved = Progress::load(&progress.unsaved().unwrap(), "target");
+        let mut progress = saved.unwrap().unwrap();
+        assert!(!progress.is_complete());
+        progress.raise_end(0, 90);
+        progress.set_catching_up(false);
+        assert!(progress.is_complete());
+        assert_eq!(progress.unsaved().unwrap().len(), 2);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Starts or continues a copy, and reports its result. Rules: SE-35, SE-37.
+//! Starts or continues a copy, and reports its result. Rules: SE-35, SE-37, SE-39.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -7,6 +7,7 @@ use std::rc::Rc;
 use serde_json::json;
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
 use strandline_client::{Client, Error, Result, Router, To, incomplete};
+use strandline_node::text::position::Position;
 
 use crate::admin::connect::{choose, router};
 use crate::admin::error::AdminError;
@@ -17,10 +18,12 @@ use crate::admin::records::copy::checkpoint::{Checkpoint, Plan, Progress};
 use crate::admin::records::copy::claim::{Claim, Store};
 use crate::admin::records::copy::options::CopyOptions;
 use crate::admin::records::copy::outbox::Timing;
+use crate::admin::records::copy::target::Settings;
 use crate::admin::records::copy::transfer::Transfer;
 use crate::admin::records::copy::writer::Writer;
 use crate::admin::records::copy::{recovery, target};
 use crate::admin::records::fetcher::Fetcher;
+use crate::admin::records::find::filter::Filter;
 use crate::admin::records::find::key_schema::{self, Ranges};
 use crate::admin::records::range::OffsetRanges;
 use crate::admin::records::sender;
@@ -101,19 +104,22 @@ impl<'a> Run<'a> {
     async fn execute(&self, mut fetcher: Fetcher<'a>) -> Result<Outcome> {
         let partitions = self.open_topics().await?;
         let draft = match self.load().await? {
-            Some(progress) if progress.remaining().is_empty() => {
-                return Ok(self.report_complete(progress));
+            Some(progress) if progress.is_complete() => {
+                return Ok(self.report_complete(progress, &fetcher.filter).await);
             }
             Some(_) => None,
             None => Some(self.plan(&partitions).await?),
         };
+        // A user may read a topic without the right to read its settings.
+        let settings = Settings::read(self.source, &self.options.source).await;
+        let settings = settings.unwrap_or_default();
         let timing = Timing {
             is_retimed: self.options.retime,
-            age_limit: target::check_settings(self.source, self.store.router, self.options).await?,
+            age_limit: target::check_settings(&settings, self.store.router, self.options).await?,
         };
         let claim = self.store.claim().await?;
         let result = tokio::select! {
-            result = Box::pin(self.work(&claim, draft, timing, &mut fetcher)) => result,
+            result = Box::pin(self.work(&claim, draft, timing, &settings, &mut fetcher)) => result,
             error = claim.hold() => Err(error),
         };
         // A run that was taken over can also fail with a wrong sequence, which would mislead.
@@ -130,12 +136,13 @@ impl<'a> Run<'a> {
         if let Some(notice) = fetcher.filter.findings.notice() {
             note(&notice);
         }
-        result.inspect_err(|_| {
+        result.inspect_err(|error| {
+            let advice = match error.is_retriable() {
+                true => "; the same command continues the copy",
+                false => "",
+            };
             if self.copied.get() > 0 {
-                note(&format!(
-                    "{}; the same command continues the copy",
-                    self.summary()
-                ));
+                note(&format!("{}{advice}", self.summary()));
             }
         })
     }
@@ -194,6 +201,12 @@ impl<'a> Run<'a> {
                 "topic {topic} already has records, and no saved copy has these arguments: repeat the first command exactly to continue a copy, or pass --append to add to them"
             )));
         }
+        let of_source = offsets::partitions(self.source, source, &[]).await?.len() as u64;
+        if present > of_source {
+            note(&format!(
+                "topic {topic} has more partitions than topic {source}, so its producers may put a key into another partition than the key's copies"
+            ));
+        }
         let bounds = self.options.bounds();
         let mut checkpoints = BTreeMap::new();
         for (index, offsets) in bounds
@@ -228,6 +241,7 @@ impl<'a> Run<'a> {
         claim: &Claim<'_>,
         draft: Option<Progress>,
         timing: Timing,
+        settings: &Settings,
         fetcher: &mut Fetcher<'a>,
     ) -> Result<Outcome> {
         let Store {
@@ -243,15 +257,15 @@ impl<'a> Run<'a> {
         if is_resumed {
             self.resume(&mut progress).await?;
         }
-        let source = self.options.source.as_str();
-        let remaining = progress.remaining().into_iter();
-        let ranges =
-            Ranges::from_iter(remaining.map(|(index, offsets)| ((source, index), offsets)));
+        if settings.is_compacted() {
+            self.allow_for_compaction(&mut progress);
+        }
         let effort = Rc::clone(&fetcher.effort);
         let mut writer = Writer::new(claim, &mut progress, self.options, &self.copied);
         let mut transfer = Transfer {
             options: self.options,
             timing,
+            compaction_lag: settings.compaction_lag(),
             fetcher,
         };
         let display = ProgressDisplay::new();
@@ -273,13 +287,43 @@ impl<'a> Run<'a> {
             .retry(async || router.confirm_topic(To::Any, topic).await)
             .await?;
         self.report_hidden(&hidden);
-        let has_wrong_keys = progress.records() == 0
-            && key_schema::warn(self.source, &fetcher.filter, &ranges).await;
+        if hidden.is_empty() && progress.is_catching_up() {
+            note(&format!(
+                "topic {} is compacted, and the copy does not catch up with its producers, so keys that have just changed may be missing: raise its min.compaction.lag.ms or pause them, and run the same command again",
+                self.options.source
+            ));
+        }
+        let has_wrong_keys = self.explain_keys(&progress, &fetcher.filter).await;
         Ok(Outcome {
+            has_problems: has_wrong_keys || !hidden.is_empty() || progress.is_catching_up(),
             progress,
             is_resumed,
-            has_problems: has_wrong_keys || !hidden.is_empty(),
         })
+    }
+
+    fn allow_for_compaction(&self, progress: &mut Progress) {
+        match self.options.bounds().to {
+            Position::End => progress.set_catching_up(true),
+            _ => note(&format!(
+                "topic {} is compacted, so a key with a newer value after --to may be missing from the copy",
+                self.options.source
+            )),
+        }
+    }
+
+    /// Returns whether it has printed why `--key` has matched nothing.
+    async fn explain_keys(&self, progress: &Progress, filter: &Filter) -> bool {
+        if progress.records() > 0 || filter.selector().criteria().keys.is_empty() {
+            return false;
+        }
+        let source = self.options.source.as_str();
+        let indexes = Vec::from_iter(progress.checkpoints().keys().copied());
+        let lookup = Lookup::new(self.source, source, &indexes);
+        // Without the offsets, there is only no explanation.
+        let ranges = self.options.bounds().offsets(&lookup).await;
+        let ranges = ranges.unwrap_or_default().into_iter();
+        let ranges = Ranges::from_iter(ranges.map(|(index, offsets)| ((source, index), offsets)));
+        key_schema::warn(self.source, filter, &ranges).await
     }
 
     async fn resume(&self, progress: &mut Progress) -> Result<()> {
@@ -306,17 +350,25 @@ impl<'a> Run<'a> {
         recovery::settle(self.store, progress, self.options.retime).await
     }
 
-    fn report_complete(&self, progress: Progress) -> Outcome {
+    async fn report_complete(&self, progress: Progress, filter: &Filter) -> Outcome {
         note(&format!(
             "this copy is already complete, with the range of its first run at {}; to copy that or a later range again, run 'strandline groups delete {}' in the target's cluster, and add --append",
             time(progress.plan.began_ms),
             self.store.group
         ));
         report_earlier_omissions(&progress);
+        let has_wrong_keys = self.explain_keys(&progress, filter).await;
+        // A periodic job expects the records of a new range.
+        let expects_more = self.options.append && self.options.has_age();
+        if expects_more {
+            note(
+                "an age does not move between runs: for a periodic copy, give --from and --to as times",
+            );
+        }
         Outcome {
             progress,
             is_resumed: true,
-            has_problems: false,
+            has_problems: has_wrong_keys || expects_more,
         }
     }
 

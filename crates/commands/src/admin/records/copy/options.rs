@@ -34,7 +34,7 @@ pub(crate) struct CopyOptions {
     /// The inclusive start: start, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Written::parse, default_value = "start")]
     from: Written,
-    /// The exclusive end, in the same forms. Records that arrive after the first run's start are left out.
+    /// The exclusive end, in the same forms. Records that arrive after the first run's start are left out, unless the source is compacted and this is end.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Written::parse, default_value = "end")]
     to: Written,
     /// Ends a partition at its first record that is this much after the time in --to, such as 10m.
@@ -77,6 +77,11 @@ impl CopyOptions {
         }
     }
 
+    /// Returns whether the same arguments name another range at another time.
+    pub(super) fn has_age(&self) -> bool {
+        self.from.is_age() || self.to.is_age()
+    }
+
     /// Returns the group that has the copy's progress. Only arguments that change the copied records count.
     pub(super) fn group(&self, source_cluster: &str, filter: &Filter) -> String {
         // Another machine can know the registry by another URL.
@@ -103,6 +108,10 @@ impl CopyOptions {
 }
 
 impl Written {
+    fn is_age(&self) -> bool {
+        Position::at(&self.text, 0) != Position::at(&self.text, i64::MAX)
+    }
+
     fn parse(text: &str) -> Result<Self, &'static str> {
         Ok(Self {
             text: text.trim().to_owned(),

@@ -1,6 +1,7 @@
 //! Creates the target of a copy, and checks that it keeps the copies as they are. Rules: SE-38.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use strandline_client::configs::Resource;
 use strandline_client::{Client, Error, Result, Router};
@@ -13,6 +14,9 @@ use crate::admin::user_text::note;
 use crate::progress::count;
 
 const INHERITED: [&str; 2] = ["cleanup.policy", "max.message.bytes"];
+const COMPACTION_LAG: &str = "min.compaction.lag.ms";
+/// Without these, a compacted target could drop records that the source keeps.
+const INHERITED_IF_COMPACTED: [&str; 2] = [COMPACTION_LAG, "delete.retention.ms"];
 const FIXED: [(&str, &str); 3] = [
     ("message.timestamp.type", "CreateTime"),
     ("retention.ms", "-1"),
@@ -24,7 +28,7 @@ const TIME_LIMITS: [&str; 2] = [MAX_AGE, "message.timestamp.after.max.ms"];
 
 /// A topic's settings by name.
 #[derive(Debug, Default)]
-struct Settings(BTreeMap<String, String>);
+pub(super) struct Settings(BTreeMap<String, String>);
 
 /// The age beyond which the target would reject a copy, or could delete it at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +58,7 @@ pub(super) async fn create(source: &Router, target: &Router, options: &CopyOptio
     let partitions = leaders.await?.len();
     let inherited = INHERITED
         .iter()
+        .chain(INHERITED_IF_COMPACTED.iter().filter(|_| own.is_compacted()))
         .filter_map(|name| Some((*name, own.get(name)?)));
     let pair = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let mut shape = Shape {
@@ -82,7 +87,7 @@ pub(super) async fn create(source: &Router, target: &Router, options: &CopyOptio
 
 /// Refuses a target that would change the copies, and prints what else it does to them.
 pub(super) async fn check_settings(
-    source: &Router,
+    source: &Settings,
     target: &Router,
     options: &CopyOptions,
 ) -> Result<Option<AgeLimit>> {
@@ -96,9 +101,8 @@ pub(super) async fn check_settings(
         }
         result => result?,
     };
-    let of_source = Settings::read(source, &options.source).await;
     let effects = settings
-        .effects(&of_source.unwrap_or_default(), options.retime)
+        .effects(source, options.retime)
         .map_err(|why| Error::Refused(format!("topic {name} {why}")))?;
     for notice in effects.notices {
         note(&format!("topic {name} {notice}"));
@@ -107,11 +111,19 @@ pub(super) async fn check_settings(
 }
 
 impl Settings {
-    async fn read(router: &Router, topic: &str) -> Result<Self> {
+    pub(super) async fn read(router: &Router, topic: &str) -> Result<Self> {
         let step = async || Resource::Topic(topic).describe(router, false).await;
         let all = router.retry(step).await?.into_iter();
         let pairs = all.filter_map(|own| Some((own.name.to_string(), own.value?.to_string())));
         Ok(Self(pairs.collect()))
+    }
+
+    pub(super) fn is_compacted(&self) -> bool {
+        self.has_policy("compact")
+    }
+
+    pub(super) fn compaction_lag(&self) -> Duration {
+        Duration::from_millis(self.limit(COMPACTION_LAG).unwrap_or(0) as u64)
     }
 
     fn get(&self, name: &str) -> Option<&str> {
@@ -151,7 +163,7 @@ impl Settings {
                 "deletes the oldest copies beyond {bytes} bytes in a partition (retention.bytes)"
             ));
         }
-        if self.has_policy("compact") && !source.has_policy("compact") {
+        if self.is_compacted() && !source.is_compacted() {
             notices.push("is compacted, so it keeps only the last copy of each key".to_owned());
         }
         let limits = [

@@ -1,13 +1,15 @@
-//! Moves the remaining records of a copy from the fetcher to the writer. Rules: SE-34.
+//! Moves the remaining records of a copy from the fetcher to the writer. Rules: SE-34, SE-39.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use strandline_client::partitions::Lookup;
+use strandline_client::partitions::{LATEST, Lookup};
 use strandline_client::{Client, Result};
 use strandline_records::Record;
 use tokio::sync::mpsc;
 
-use crate::admin::records::copy::checkpoint::Plan;
+use crate::admin::records::copy::catch_up::{CatchUp, Step};
+use crate::admin::records::copy::checkpoint::{Plan, Progress};
 use crate::admin::records::copy::options::CopyOptions;
 use crate::admin::records::copy::outbox::{Chunk, Outbox, Timing};
 use crate::admin::records::copy::writer::Writer;
@@ -19,6 +21,8 @@ use crate::admin::records::sink::{PartitionName, Visitor};
 pub(super) struct Transfer<'t, 'a> {
     pub(super) options: &'a CopyOptions,
     pub(super) timing: Timing,
+    /// The source's `min.compaction.lag.ms`.
+    pub(super) compaction_lag: Duration,
     pub(super) fetcher: &'t mut Fetcher<'a>,
 }
 
@@ -30,6 +34,58 @@ impl<'a> Transfer<'_, 'a> {
         if !hidden.is_empty() {
             return Ok(hidden);
         }
+        let hidden = self.copy_visible(writer).await?;
+        match hidden.is_empty() && writer.progress.is_catching_up() {
+            true => self.catch_up(writer).await,
+            false => Ok(hidden),
+        }
+    }
+
+    /// Copies what the source has received during the copy. The progress is still catching up if this gives up.
+    async fn catch_up(&mut self, writer: &mut Writer<'_>) -> Result<OffsetRanges> {
+        let clock = self.fetcher.router.clock();
+        let mut catch_up = CatchUp::new(self.compaction_lag);
+        loop {
+            let began_at = clock.instant();
+            self.raise_ends(writer.progress).await?;
+            if writer.progress.remaining().is_empty() {
+                break;
+            }
+            let hidden = self.copy_visible(writer).await?;
+            match catch_up.after(clock.since(began_at)) {
+                Step::Finish if hidden.is_empty() => break,
+                Step::Repeat if hidden.is_empty() => {}
+                _ => return Ok(hidden),
+            }
+        }
+        writer.progress.set_catching_up(false);
+        writer.save().await.map(|()| OffsetRanges::new())
+    }
+
+    /// Compaction stops at an open transaction, so the ends can stop there too.
+    async fn raise_ends(&self, progress: &mut Progress) -> Result<()> {
+        let indexes = Vec::from_iter(progress.checkpoints().keys().copied());
+        let mut lookup = Lookup::new(self.fetcher.router, &self.options.source, &indexes);
+        lookup.is_committed = true;
+        for (index, end) in lookup.list(LATEST).await? {
+            progress.raise_end(index, end);
+        }
+        Ok(())
+    }
+
+    /// Copies the remaining offsets, including those of transactions that end before it does. Returns the hidden ones.
+    async fn copy_visible(&mut self, writer: &mut Writer<'_>) -> Result<OffsetRanges> {
+        let mut previous = OffsetRanges::new();
+        loop {
+            let hidden = self.copy_once(writer).await?;
+            if hidden.is_empty() || hidden == previous {
+                return Ok(hidden);
+            }
+            previous = hidden;
+        }
+    }
+
+    async fn copy_once(&mut self, writer: &mut Writer<'_>) -> Result<OffsetRanges> {
         let hidden = self
             .seek(&writer.progress.plan, writer.progress.remaining())
             .await?;
