@@ -9,6 +9,8 @@ import pytest
 
 from client_commands import Commands, json_lines
 from json_server import json_server
+from operated import LIMIT_S, eventually
+from relayed_source import relayed
 from strandline import Strandline
 
 BASE_MS = 1_767_225_600_000
@@ -171,3 +173,17 @@ def test_structured_keys_are_no_failure_if_another_topic_has_a_match(commands):
     fill(commands, "pair-json", [{"key": '{"id":7}', "value": "b"}])
     assert "seem to be JSON" in commands.warnings("consume --topics pair-.* --key 7")
     assert "seem to be JSON" in commands.error("consume --topics pair-.* --key 8")
+
+
+def test_a_follower_at_the_end_of_the_log_keeps_a_large_selector_to_itself(operate, tmp_path):
+    (tmp_path / "keys").write_text("".join(f"{n:040}\n" for n in range(5000)) + "wanted\n")
+    with relayed(operate(1)) as relay:
+        commands = Commands(relay.address)
+        commands.run("topics create live")
+        sizes = []
+        relay.change = lambda call: sizes.append(call.size) if call.api == "Fetch" else None
+        with commands.start(f"consume live --follow -n 1 --key-file {tmp_path / 'keys'}") as follower:
+            eventually(lambda: len(sizes) > 2, "some fetches")
+            commands.run("produce live -k :", stdin=b"other:a\nwanted:b\n")
+            assert follower.communicate(timeout=LIMIT_S)[0] == b"b\n"
+        assert sum(size > 64 << 10 for size in sizes) == 1

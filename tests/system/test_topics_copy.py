@@ -59,7 +59,12 @@ def test_a_copy_in_another_cluster_equals_its_source(commands, broker, tmp_path,
         {"partition": 2, "timestamp": -1, "key": "", "value": None},
         {"partition": 0, "timestamp": 5, "key": "large", "value": base64.b64encode(random.randbytes(1_500_000)).decode()},
     ]
-    fill(commands, "exact", records, "-p 4 --set cleanup.policy=compact --set max.message.bytes=3000000 --set min.compaction.lag.ms=1d")
+    fill(
+        commands,
+        "exact",
+        records,
+        "-p 4 --set cleanup.policy=compact --set max.message.bytes=3000000 --set min.compaction.lag.ms=1d",
+    )
     assert commands.run("topics copy exact exact --target-profile other") == b"copied 3 records from topic exact to topic exact\n"
     assert contents(other, "exact") == contents(commands, "exact")
     assert len(other.result("topics describe exact")["partitions"]) == 4
