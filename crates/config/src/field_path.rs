@@ -12,7 +12,7 @@ const NAME_ENDS: &str = ".[]=!<>~:";
 pub struct FieldPath {
     /// Where the path starts.
     pub root: Root,
-    /// At least one.
+    /// Without one, the path means the whole key or value.
     pub steps: Vec<Step>,
 }
 
@@ -54,6 +54,11 @@ pub struct Parser<'a> {
 }
 
 impl FieldPath {
+    /// Returns what it counts towards [`MAX_STEPS`].
+    pub fn counted_steps(&self) -> usize {
+        self.steps.len().max(1)
+    }
+
     /// Returns `true` if this path finds every value that `other` finds.
     pub fn covers(&self, other: &Self) -> bool {
         self.root == other.root
@@ -84,13 +89,23 @@ impl<'a> Parser<'a> {
         after.map(|after| self.rest = after).is_some()
     }
 
-    /// Reads `key:` or `value:`, if one comes next.
-    pub fn root(&mut self) -> Option<Root> {
-        if self.skip("key:") {
-            Some(Root::Key)
+    /// Reads a path that starts with `key:` or `value:`, if one comes next. It may have no steps.
+    pub fn rooted_path(&mut self) -> Option<Result<FieldPath, String>> {
+        let root = if self.skip("key:") {
+            Root::Key
         } else {
-            self.skip("value:").then_some(Root::Value)
-        }
+            self.skip("value:").then_some(Root::Value)?
+        };
+        let next = self.rest.trim_start().chars().next();
+        let is_whole =
+            next.is_none_or(|next| "=!<>~".contains(next) || self.separators.contains(next));
+        Some(match is_whole {
+            true => Ok(FieldPath {
+                root,
+                steps: Vec::new(),
+            }),
+            false => self.path(root),
+        })
     }
 
     /// Reads the steps of a path.

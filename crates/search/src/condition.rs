@@ -47,8 +47,7 @@ impl Condition {
         let mut parser = Parser::new(text, "");
         let mut all = Vec::new();
         loop {
-            let root = parser.root().unwrap_or(root);
-            let path = parser.path(root)?;
+            let path = parser.rooted_path().unwrap_or_else(|| parser.path(root))?;
             let comparison = match OPERATORS.iter().find(|(sign, _)| parser.skip(sign)) {
                 Some((_, operator)) => {
                     Some(Comparison::new(*operator, parser.word("=<>~", "a value")?))

@@ -80,7 +80,7 @@ impl Paths {
                     depth: 0,
                     visit: &mut *visit,
                 };
-                json.is_empty() || walk.value(json).is_ok()
+                json.is_empty() || walk.document(json).is_ok()
             };
             let is_decoded = active == 0
                 || json_of(record, part, texts).is_some_and(|json| {
@@ -148,6 +148,21 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
+    fn document(self, json: &str) -> serde_json::Result<()> {
+        let mut deeper = self.active;
+        for position in positions(self.active) {
+            if self.paths[position].steps.is_empty() {
+                (self.visit)(position, &Scalar::of(json.trim_ascii()));
+                deeper ^= 1 << position;
+            }
+        }
+        let walk = Walk {
+            active: deeper,
+            ..self
+        };
+        walk.value(json)
+    }
+
     fn value(self, json: &str) -> serde_json::Result<()> {
         let mut deserializer = serde_json::Deserializer::from_str(json);
         match json.trim_ascii_start().bytes().next() {

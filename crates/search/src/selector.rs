@@ -1,7 +1,7 @@
 //! Tests records against the exact keys, exact headers and conditions of a search.
 
 use bytes::Bytes;
-use strandline_config::field_path::{MAX_STEPS, Root};
+use strandline_config::field_path::{FieldPath, MAX_STEPS, Root};
 use strandline_records::Record;
 use strandline_schemas::{Part, Texts};
 
@@ -45,7 +45,7 @@ impl Selector {
             conditions.extend(Condition::parse_all(text, root).map_err(SelectorError::Condition)?);
         }
         let paths = Vec::from_iter(conditions.iter().map(|condition| condition.path.clone()));
-        let steps = paths.iter().map(|path| path.steps.len()).sum();
+        let steps = paths.iter().map(FieldPath::counted_steps).sum();
         at_most(steps, MAX_STEPS, "names and indexes in its conditions")?;
         Ok(Self {
             criteria,

@@ -106,6 +106,20 @@ fn a_condition_reads_the_decoded_text() {
 }
 
 #[test]
+fn a_path_without_steps_means_the_whole_key() {
+    let mut avro = record("", "{}");
+    avro.key = Some(Bytes::from_static(b"\0\0\0\0\x01\x06471"));
+    let texts = [Some(Ok(r#""471""#.to_owned())), None];
+    let test = |text| conditions(text).unwrap().test(&avro, &texts);
+    assert_eq!(test("key: = 471 and key:='471'"), Verdict::Match);
+    assert_eq!(test("key: = 47"), Verdict::NoMatch);
+    let json = record(" \"471\"\n", "{}");
+    let candidate = |text| is_candidate("key:", &conditions(text).unwrap(), &json);
+    assert_eq!(candidate("key: = 471"), Some(true));
+    assert_eq!(candidate("key: = 47"), Some(false));
+}
+
+#[test]
 fn keys_and_headers_are_exact() {
     let selects = |keys: &[&'static str], headers: &[Header]| {
         let criteria = Criteria {

@@ -38,7 +38,7 @@ impl IndexField {
         let paths = fields.iter().filter_map(Self::path);
         if fields.len() > MAX_FIELDS {
             Err(format!("has more than {MAX_FIELDS} fields"))
-        } else if paths.map(|path| path.steps.len()).sum::<usize>() > MAX_STEPS {
+        } else if paths.map(FieldPath::counted_steps).sum::<usize>() > MAX_STEPS {
             Err(format!("has more than {MAX_STEPS} names and indexes"))
         } else {
             Ok(fields)
@@ -46,8 +46,8 @@ impl IndexField {
     }
 
     fn parse(parser: &mut Parser<'_>) -> Result<Self, String> {
-        if let Some(root) = parser.root() {
-            parser.path(root).map(Self::Field)
+        if let Some(path) = parser.rooted_path() {
+            path.map(Self::Field)
         } else if parser.skip("header:") {
             Ok(Self::Header(parser.word("", "a header's name")?.text))
         } else if parser.skip("key") {
@@ -104,6 +104,7 @@ mod tests {
         ] {
             assert_eq!(normal(text).as_deref(), Ok(list));
         }
+        assert_eq!(normal("value:, key:").as_deref(), Ok("key:,value:"));
         assert_eq!(normal(" ").as_deref(), Ok(""));
     }
 
