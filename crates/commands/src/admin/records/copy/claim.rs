@@ -113,6 +113,10 @@ impl<'a> Store<'a> {
             Some(ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration) => {
                 "another run of this copy has taken over, or this one was out of contact for too long"
             }
+            Some(ErrorCode::TopicAuthorizationFailed) => {
+                let subject = format!("a copy also needs Read on topic {}", self.topic);
+                return check(&subject, code, None);
+            }
             Some(ErrorCode::RebalanceInProgress) => {
                 return Err(Error::Unavailable(format!(
                     "group {} is rebalancing",

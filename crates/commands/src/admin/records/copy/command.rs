@@ -198,7 +198,7 @@ impl<'a> Run<'a> {
         let target_ends = lookup.list(LATEST).await?;
         if !self.options.append && lookup.list(EARLIEST).await? != target_ends {
             return Err(Error::Refused(format!(
-                "topic {topic} already has records, and no saved copy has these arguments: repeat the first command exactly to continue a copy, or pass --append to add to them"
+                "topic {topic} already has records, and no saved copy has these arguments: repeat the first command exactly to continue a copy, or pass --append to add to them. A copy from another cluster, or from a new replay broker, counts as another copy, so --append repeats its records"
             )));
         }
         let of_source = offsets::partitions(self.source, source, &[]).await?.len() as u64;
