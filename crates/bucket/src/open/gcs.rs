@@ -23,7 +23,8 @@ pub(super) fn open(
         .trim_end_matches('/');
     let bucket_url = format!("{endpoint}/{bucket}");
     let transport = Transport::new(&bucket_url, options, Vec::new())?;
-    let mut builder = GoogleCloudStorageBuilder::new();
+    // Batches need the JSON API, which an endpoint may lack. Its 404 would look like a deleted object.
+    let mut builder = GoogleCloudStorageBuilder::new().with_disable_bulk_delete(true);
     for (key, value) in options.environment.settings("GOOGLE_") {
         builder = builder.with_config(key, value);
     }
