@@ -258,6 +258,11 @@ def test_keys_and_headers_are_exact_and_an_export_uses_what_the_form_shows(tab, 
     expect(tab.dialog).to_contain_text(re.compile("is not JSON.*1 record could not be decoded"))
     assert exported(tab, "Export anyway") == ("accounts.incomplete.jsonl", ["471"])
 
+    tab.button("Keys from keys.txt").click()
+    tab.field("Look in").select_option("Key")
+    search(tab, Filter="471")
+    expect(found).to_have_text(["471", "8471"])
+
 
 def test_a_long_result_keeps_its_start_and_a_date_includes_its_day(tab, data):
     data.run("topics create days --partitions 1 --set retention.ms=-1")

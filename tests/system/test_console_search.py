@@ -83,6 +83,8 @@ def of_kind(lines, kind):
         ({"header": ["trace-id=t=0", "via=0"]}, range(0, 601, 21)),
         ({"key": "471", "header": "via=0", "where": "paid = true", "filter": '"n": 3'}, [30, 300, 330, 360, 390]),
         ({"filter": "471", "field": "key", "key_partition": True, "where": "n < 12"}, [0, 5, 10]),
+        ({"filter": "471", "filter_in": "key", "where": "n < 5"}, [0, 1, 2]),
+        ({"header": "via=0", "field": "key", "where": "n < 7"}, [0, 3, 6]),
     ],
 )
 def test_searches_and_exports_have_exactly_the_selected_records(api, query, wanted):
@@ -135,10 +137,28 @@ def test_an_exact_key_says_if_the_keys_have_a_schema(api, write):
     write("avro", [{"key": encoded(b"\0\0\0\0\7\x06471"), "value": "{}"}])
     [notice] = of_kind(api("topics/avro/messages", key="471"), "notice")
     assert "key:FIELD = " in notice
+    assert "key: = VALUE" in notice
     with api.open("topics/avro/export", key="471") as export:
         assert export.getheader("Strandline-Incomplete") == notice
     lines = api("topics/avro/messages", key="0000000007 06343731", key_encoding="hex")
     assert (len(of_kind(lines, "message")), of_kind(lines, "notice")) == (1, [])
+
+
+@pytest.mark.parametrize(
+    ("topic", "key", "advice"), [("objects", '{"id":471}', "key:FIELD = "), ("strings", '"471"', "include the quotes")]
+)
+def test_an_exact_key_says_if_the_keys_are_json(api, write, topic, key, advice):
+    write(topic, [{"key": key, "value": "{}"}])
+    [notice] = of_kind(api(f"topics/{topic}/messages", key="471"), "notice")
+    assert advice in notice
+    lines = api(f"POST topics/{topic}/search", key.encode())
+    assert (len(of_kind(lines, "message")), of_kind(lines, "notice")) == (1, [])
+
+
+def test_a_file_with_quotes_or_spaces_around_a_key_gets_a_notice(api):
+    for padded in (b'"471"', b"471 \n"):
+        [notice] = of_kind(api("POST topics/orders/search", padded, to="10"), "notice")
+        assert "quotes or spaces" in notice
 
 
 @pytest.mark.parametrize(("route", "body", "query"), [("", None, {"key": "mine"}), ("POST ", b"mine", {})])

@@ -4,13 +4,13 @@
 
 pub(crate) mod export;
 pub(crate) mod filter;
+mod key_notice;
 mod matches;
 mod merge;
 pub(crate) mod output;
 pub(crate) mod preview;
 pub(crate) mod range;
 pub(crate) mod reader;
-mod schema_keys;
 pub(crate) mod search;
 pub(crate) mod single;
 pub(crate) mod tail;

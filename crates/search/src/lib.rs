@@ -8,6 +8,7 @@ mod condition;
 mod criteria;
 mod document;
 mod key_encoding;
+mod key_form;
 mod reach;
 mod scalar;
 mod scan;
@@ -16,6 +17,7 @@ mod terms;
 
 pub use criteria::{Criteria, Header, MAX_KEY_BYTES, MAX_KEYS, SelectorError};
 pub use key_encoding::KeyEncoding;
+pub use key_form::{KeyForm, has_padded_key};
 pub use reach::Reach;
 pub use scan::{BatchFilter, BatchRead, FilterStep, Matches, ReadPart, ScanPlan};
 pub use selector::{Selector, Verdict};

@@ -5,7 +5,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, Uri, header};
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
-use strandline_search::{Criteria, Header, KeyEncoding};
+use strandline_search::{Criteria, Header, KeyEncoding, has_padded_key};
 
 use crate::access::origin::text;
 use crate::api::call::Call;
@@ -40,17 +40,20 @@ impl ScanRequest {
             let key = key.map_err(|why| ErrorKind::Invalid.with(format!("a key {why}")))?;
             criteria.keys.push(key);
         }
+        let mut has_padded_file = false;
         if let Some(file) = file {
             let text = strandline_env::text::read(file).map_err(|error| error.to_string());
             let keys = text.and_then(|text| encoding.decode_lines(&text));
             let keys =
                 keys.map_err(|why| ErrorKind::Invalid.with(format!("the file of keys: {why}")))?;
+            has_padded_file = has_padded_key(encoding, &keys);
             criteria.keys.extend(keys);
         }
         for header in exact.header {
             criteria.headers.push(parse_header(header)?);
         }
-        let filter = Filter::of(&query, criteria)?;
+        let mut filter = Filter::of(&query, criteria)?;
+        filter.has_padded_file = has_padded_file;
         Ok(Self { query, filter })
     }
 }

@@ -32,13 +32,16 @@ pub(crate) struct ScanQuery {
     /// Makes the filter a case-sensitive regular expression.
     pub(crate) regex: Option<bool>,
     /// Conditions on fields of the value, such as `items[*].sku = A7 and total > 100`, or of the key, such as `key:id = 7`.
-    /// With `field=key` and no exact key, a plain path is in the key.
+    /// With `field=key` and no exact key or header, a plain path is in the key.
     /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=` and `~` (contains). A path alone requires the field.
     #[serde(rename = "where")]
     pub(crate) conditions: Option<String>,
     /// Where the filter looks.
     #[cfg_attr(test, param(inline))]
     pub(crate) field: Option<Field>,
+    /// Where the filter looks. Unlike `field`, which it overrides, it does not affect `where`.
+    #[cfg_attr(test, param(inline))]
+    pub(crate) filter_in: Option<Field>,
     /// How `key` and the lines of a file of keys are written.
     #[cfg_attr(test, param(inline))]
     pub(crate) key_encoding: Option<KeyEncoding>,

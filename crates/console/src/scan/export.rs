@@ -12,9 +12,9 @@ use strandline_schemas::Texts;
 
 use crate::error::{ErrorKind, Result};
 use crate::kafka::partitions::Place;
+use crate::scan::key_notice;
 use crate::scan::range::{self, Part, Selection};
 use crate::scan::reader::{FETCH_BYTES, Reader};
-use crate::scan::schema_keys;
 use crate::scan::turn::Sink;
 
 /// The limit of an export whose records all pass through the console.
@@ -64,7 +64,7 @@ impl Export {
                  reads at most {MAX_OFFSETS}: narrow it, or use strandline consume --json"
             )));
         }
-        notices.extend(schema_keys::notice(&reader, &parts).await);
+        notices.extend(key_notice::notice(&reader, &parts).await);
         reader.output.progress.lock().total_offsets = count;
         Ok(Self {
             reader,

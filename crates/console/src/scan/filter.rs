@@ -19,6 +19,8 @@ pub(crate) struct Filter {
     pub(crate) selector: Selector,
     /// What a fetch sends, unless the selector is empty.
     pub(crate) encoded_selector: Option<Bytes>,
+    /// Whether the file of keys has quotes or spaces around a key.
+    pub(crate) has_padded_file: bool,
     pattern: Option<Regex>,
     field: Field,
 }
@@ -34,16 +36,21 @@ impl Filter {
             }
         }
         let mut text = query.filter.as_deref().filter(|text| !text.is_empty());
+        let field = query.filter_in.or(query.field).unwrap_or_default();
         if query.key_partition == Some(true) {
-            criteria.keys.push(filter_as_key(query, text.take())?);
+            criteria
+                .keys
+                .push(filter_as_key(query, field, text.take())?);
         }
-        let field = query.field.unwrap_or_default();
         let conditions = query.conditions.clone();
         criteria.conditions = Vec::from_iter(conditions.filter(|text| !text.trim().is_empty()));
-        criteria.has_key_as_root = field == Field::Key && criteria.keys.is_empty();
+        criteria.has_key_as_root = query.field == Some(Field::Key)
+            && criteria.keys.is_empty()
+            && criteria.headers.is_empty();
         let selector = Selector::new(criteria)?;
         Ok(Self {
             encoded_selector: (!selector.is_empty()).then(|| selector.encode()),
+            has_padded_file: false,
             pattern: text
                 .map(|text| pattern(text, query.regex == Some(true)))
                 .transpose()?,
@@ -95,7 +102,7 @@ impl Filter {
 }
 
 /// A small binary number starts with what looks like the id 0, which no registry assigns.
-pub(crate) fn names_schema(record: &Record, part: Part) -> bool {
+fn names_schema(record: &Record, part: Part) -> bool {
     Frame::of(record, part).is_some_and(|frame| frame.id != SchemaId::Number(0))
 }
 
@@ -111,12 +118,10 @@ impl From<SelectorError> for ApiError {
     }
 }
 
-fn filter_as_key(query: &ScanQuery, text: Option<&str>) -> Result<Bytes> {
-    let why = match (text, query.field) {
+fn filter_as_key(query: &ScanQuery, field: Field, text: Option<&str>) -> Result<Bytes> {
+    let why = match (text, field) {
         (None, _) => "needs the whole key as the filter",
-        (_, Some(Field::Value | Field::Headers)) => {
-            "needs a filter that looks in the key (field=key)"
-        }
+        (_, Field::Value | Field::Headers) => "needs a filter that looks in the key (field=key)",
         _ if query.regex == Some(true) => "needs the key itself, not a regular expression",
         (Some(key), _) => return Ok(Bytes::copy_from_slice(key.as_bytes())),
     };
@@ -206,6 +211,29 @@ mod tests {
         let in_value = filter(query, &[one]).unwrap();
         assert_eq!(verdict(&in_value, one, "{}"), Verdict::NoMatch);
         assert_eq!(verdict(&in_value, one, one), Verdict::Match);
+    }
+
+    #[test]
+    fn a_condition_stays_on_the_value_beside_a_header_or_filter_in() {
+        let query = json!({"filter": "47", "filter_in": "key", "where": "n=1"});
+        let in_value = filter(query, &[]).unwrap();
+        assert_eq!(verdict(&in_value, "471", r#"{"n":1}"#), Verdict::Match);
+        assert_eq!(verdict(&in_value, "471", r#"{"n":2}"#), Verdict::NoMatch);
+        assert_eq!(
+            verdict(&in_value, "9", r#"{"n":1,"m":47}"#),
+            Verdict::NoMatch
+        );
+
+        let query = serde_json::from_value(json!({"field": "key", "where": "n=1"})).unwrap();
+        let criteria = Criteria {
+            headers: vec![strandline_search::Header {
+                name: "h".to_owned(),
+                value: Bytes::new(),
+            }],
+            ..Criteria::default()
+        };
+        let by_header = Filter::of(&query, criteria).unwrap();
+        assert!(!by_header.selector.criteria().has_key_as_root);
     }
 
     #[test]

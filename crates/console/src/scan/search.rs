@@ -8,10 +8,10 @@ use strandline_client::partitions::{LATEST, Offsets};
 use crate::error::{ApiError, Result, json_line};
 use crate::kafka::partitions::Place;
 use crate::model::messages::Event;
+use crate::scan::key_notice;
 use crate::scan::merge::Merge;
 use crate::scan::range::{self, Selection};
 use crate::scan::reader::{FETCH_BYTES, Reader};
-use crate::scan::schema_keys;
 use crate::scan::turn::Passed;
 use crate::scan::walk::{Outcome, Walk, Window};
 
@@ -65,7 +65,7 @@ impl Search {
         });
         let (parts, mut notices) = self.selection.resolve(partitions, 0).await?;
         if !self.selection.is_resumed() {
-            notices.extend(schema_keys::notice(&self.reader, &parts).await);
+            notices.extend(key_notice::notice(&self.reader, &parts).await);
         }
         output.progress.lock().total_offsets = range::count(&parts);
         for notice in notices {

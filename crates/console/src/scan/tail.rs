@@ -18,10 +18,10 @@ use strandline_wire::messages::fetch_response::PartitionData;
 use crate::error::{ErrorKind, Result, json_line};
 use crate::kafka::partitions::{Bounds, Fetch, Place, has_records};
 use crate::model::messages::Event;
+use crate::scan::key_notice;
 use crate::scan::matches::Matches;
 use crate::scan::range::{self, Part, Selection};
 use crate::scan::reader::{FETCH_BYTES, Reader};
-use crate::scan::schema_keys;
 use crate::scan::tail::positions::Positions;
 
 /// A fetch delivers its newest matches, and counts the others as omitted.
@@ -100,7 +100,7 @@ impl Tail {
             disk_start: bounds.disk_start,
             skips: Skips::default(),
         }));
-        if let Some(notice) = schema_keys::notice(&self.reader, &parts).await {
+        if let Some(notice) = key_notice::notice(&self.reader, &parts).await {
             self.reader.output.notice(notice).await?;
         }
         let mut polls = FuturesUnordered::new();

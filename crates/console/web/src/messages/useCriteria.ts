@@ -58,9 +58,11 @@ export type CriteriaForm = ReturnType<typeof useCriteria>;
 
 /** Returns the parameters of the API. A date as the end includes that day, while the API's end is exclusive. */
 export function parameters(values: Values, isLive: boolean): Query {
-  const { key, header, from, to = "", include_late, ...others } = trimmed(values);
+  const { key, header, from, to = "", include_late, field, ...others } = trimmed(values);
   const exact = { key: key?.split("\n").filter(Boolean), header: header?.split("\n").filter(Boolean) };
-  return { ...exact, ...others, ...(!isLive && { from, to: dayAfter(to) ?? to, include_late }) };
+  // The API's `field` would also move the conditions to the key.
+  const place = { filter_in: others.filter && field };
+  return { ...exact, ...others, ...place, ...(!isLive && { from, to: dayAfter(to) ?? to, include_late }) };
 }
 
 function trimmed(values: Values): Values {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use strandline_client::{Client, Router};
 use strandline_node::cursor::Cursor;
 use strandline_records::Record;
-use strandline_schemas::{Frame, Part};
+use strandline_search::KeyForm;
 use strandline_types::Offset;
 
 use crate::admin::records::fetcher::Fetcher;
@@ -61,19 +61,16 @@ pub(crate) async fn warn<'a>(router: &'a Router, filter: &Filter, ranges: &Range
 }
 
 fn notice(topic: &str, sample: &Record, wanted: &[Bytes]) -> Option<String> {
-    let key = sample.key.as_deref()?;
-    // The user knows the keys' form, so "none" is the answer. A big-endian number also starts with 0.
-    if wanted.iter().any(|own| own.first() == key.first()) {
-        return None;
-    }
     let advice = "and --key compares their bytes: use --where 'key:FIELD = VALUE'";
-    if Frame::of(sample, Part::Key).is_some() {
-        return Some(format!(
-            "the keys of topic {topic} seem to have a schema, {advice} with --schema-registry, or give the bytes with --key-encoding hex"
-        ));
-    }
-    key.starts_with(b"{\"")
-        .then(|| format!("the keys of topic {topic} seem to be JSON, {advice}"))
+    Some(match KeyForm::overlooked(sample, wanted)? {
+        KeyForm::Schema => format!(
+            "the keys of topic {topic} seem to have a schema, {advice} ('key: = VALUE' for a whole string or number) with --schema-registry, or give the bytes with --key-encoding hex"
+        ),
+        KeyForm::JsonObject => format!("the keys of topic {topic} seem to be JSON, {advice}"),
+        KeyForm::JsonString => format!(
+            "the keys of topic {topic} seem to be JSON strings, and --key compares their bytes: include the quotes, or use --where 'key: = VALUE'"
+        ),
+    })
 }
 
 #[cfg(test)]
@@ -96,6 +93,7 @@ mod tests {
         let framed = b"\0\0\0\0\x07\x02a";
         assert!(explain(framed, b"a").unwrap().contains("have a schema"));
         assert!(explain(br#"{"id":1}"#, b"1").unwrap().contains("JSON"));
+        assert!(explain(br#""1""#, b"1").unwrap().contains("the quotes"));
         assert_eq!(explain(framed, b"\0\0\0\0\x07\x02b"), None);
         assert_eq!(explain(br#"{"id":1}"#, br#"{"id":2}"#), None);
         assert_eq!(explain(b"alice", b"bob"), None);

@@ -8,9 +8,8 @@ use bytes::Bytes;
 use clap::Args;
 use strandline_env::Clock;
 use strandline_node::registry_login;
-use strandline_schemas::Registry;
-use strandline_schemas::RegistryAddress;
-use strandline_search::{Criteria, Header, KeyEncoding, Selector};
+use strandline_schemas::{Registry, RegistryAddress};
+use strandline_search::{Criteria, Header, KeyEncoding, Selector, has_padded_key};
 
 use crate::admin::connect::{choose, report_unused};
 use crate::admin::error::AdminError;
@@ -71,7 +70,7 @@ impl SelectorOptions {
             let keys = self.key_encoding.decode_lines(&read_text(path)?);
             let keys =
                 keys.map_err(|why| AdminError::usage(format!("cannot use {name}: {why}")))?;
-            if self.key_encoding == KeyEncoding::Text && keys.iter().any(|key| is_padded(key)) {
+            if has_padded_key(self.key_encoding, &keys) {
                 note(&format!(
                     "{name} has quotes or spaces around a key, and they count as part of it"
                 ));
@@ -80,10 +79,6 @@ impl SelectorOptions {
         }
         Ok(all)
     }
-}
-
-fn is_padded(key: &[u8]) -> bool {
-    key.trim_ascii() != key || matches!(key, [b'"', .., b'"'])
 }
 
 fn encoding(text: &str) -> Result<KeyEncoding, &'static str> {
