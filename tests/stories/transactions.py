@@ -39,7 +39,13 @@ def send(target, topic, values, partition=0):
 
     for value in values:
         target.produce(topic, value=str(value), partition=partition, on_delivery=on_delivery)
-    left = target.flush(TIMEOUT)
+    try:
+        left = target.flush(TIMEOUT)
+    except SystemError as error:
+        # confluent-kafka runs delivery callbacks after it has raised a fatal error, so Python wraps that error.
+        while error.__cause__:
+            error = error.__cause__
+        raise error from None
     require(left == 0, f"{left} records were not sent")
     if failed:
         raise KafkaException(failed[0])
