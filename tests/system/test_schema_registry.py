@@ -93,7 +93,10 @@ def test_consume_and_the_console_decode_alike(node, registry, tmp_path):
     commands.run("produce orders --json", stdin=line)
     assert commands.run("consume orders --from 3") == GOOD + b"\n"
 
-    found = Api(node.http).messages("orders", filter='"n":42', field="value")
+    *events, last = Api(node.http)("topics/orders/messages", filter='"n":42', field="value")
+    assert last["end"]["reason"] == "incomplete"
+    assert "the value at offset 2" in last["end"]["detail"]
+    found = [each["message"] for each in events if "message" in each]
     assert [(each["offset"], each["value"]["decoded"]) for each in found] == [(0, DECODED), (3, DECODED)]
     with chromium() as browser, open_tab(browser, node.http) as tab:
         tab.go("topics/orders")
