@@ -46,7 +46,11 @@ impl Catalog {
     /// Returns `None` if the table does not exist.
     pub(super) async fn load(&self, table: &str) -> Result<Option<TableMetadata>, LakeError> {
         match self.call_table(Method::GET, table, None).await {
-            Err(LakeError::Rejected { status: 404, .. }) => Ok(None),
+            // Iceberg 1.12 also responds with 404 if the table exists and its metadata file is lost.
+            Err(LakeError::Rejected {
+                status: 404,
+                message,
+            }) if !message.contains(".metadata.json") => Ok(None),
             loaded => Ok(Some(parse::<Loaded>(&loaded?)?.metadata)),
         }
     }

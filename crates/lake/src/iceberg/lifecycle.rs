@@ -260,7 +260,7 @@ impl Lifecycle {
         let loaded = self.catalog.load(&self.name).await;
         let files = format!("{}/metadata", self.locations.keys.prefix());
         let Err(LakeError::Rejected {
-            status: 400 | 500,
+            status: 400 | 404 | 500,
             message,
         }) = &loaded
         else {
