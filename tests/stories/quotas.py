@@ -336,11 +336,12 @@ def group_quota(cluster):
 def replication(cluster):
     load.create(cluster, "orders", 3, retention_ms=-1)
     cluster.await_in_sync()
-    for client_id in ("tests", "rdkafka"):
+    # A request of the previous check's consumer can still be in progress.
+    for client_id in ("tests", "rdkafka", "member"):
         set_quotas(cluster.bootstrap, [("user", "ANONYMOUS"), ("client-id", client_id)], request_percentage=1e9)
     set_quotas(cluster.bootstrap, [("user", None)], consumer_byte_rate=1, request_percentage=1e-9)
     for address in cluster.bootstrap.split(","):
-        wait_until(lambda: len(describe(address)[2]) == 3, "the quota on every broker")
+        wait_until(lambda: len(describe(address)[2]) == 4, "the quota on every broker")
     producer = load.producer(cluster.bootstrap, transactional_id="exempt", retry_backoff_ms=10)
     producer.init_transactions(60)
     for _ in range(2):
