@@ -13,7 +13,7 @@ mod standing;
 mod strays;
 
 use std::fmt;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -75,7 +75,7 @@ pub struct LogDir {
     is_closed: AtomicBool,
     strays: Mutex<Strays>,
     threads: Mutex<Vec<JoinHandle<()>>>,
-    _lock: File,
+    _lock: sys::FileLock,
 }
 
 impl LogDir {
@@ -89,9 +89,8 @@ impl LogDir {
         let lock_path = path.join(".lock");
         let lock =
             sys::open(&lock_path, true).map_err(|e| LogError::io("open", lock_path.clone(), e))?;
-        if !sys::try_lock(&lock).map_err(|e| LogError::io("lock", lock_path, e))? {
-            return Err(LogError::DirectoryInUse(path.to_path_buf()));
-        }
+        let lock = sys::try_lock(lock).map_err(|e| LogError::io("lock", lock_path, e))?;
+        let lock = lock.ok_or_else(|| LogError::DirectoryInUse(path.to_path_buf()))?;
         folders::reject_foreign_partitions(&path)?;
         // Open the reserve first. On a full disk, this frees space for the writes below.
         let reserve = DiskReserve::open(&path, options.reserve_bytes);

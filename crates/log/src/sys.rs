@@ -4,12 +4,12 @@
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::fs::FallocateFlags;
 use rustix::io::{ReadWriteFlags, preadv2};
 
 use crate::error::LogError;
@@ -205,12 +205,23 @@ pub(crate) fn allocate(file: &File, len: u64) -> io::Result<()> {
     )?)
 }
 
-/// Locks a file exclusively. Returns false if another process or handle holds the lock.
-pub(crate) fn try_lock(file: &File) -> io::Result<bool> {
-    match rustix::fs::flock(file, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(true),
-        Err(rustix::io::Errno::WOULDBLOCK) => Ok(false),
-        Err(e) => Err(e.into()),
+/// The exclusive lock of a file, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct FileLock(File);
+
+/// Returns `None` if another process or handle holds the lock.
+pub(crate) fn try_lock(file: File) -> io::Result<Option<FileLock>> {
+    match file.try_lock() {
+        Ok(()) => Ok(Some(FileLock(file))),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(error)) => Err(error),
+    }
+}
+
+impl Drop for FileLock {
+    fn drop(&mut self) {
+        // Closing is not enough while a child process that is starting has a copy of the descriptor.
+        let _ = self.0.unlock();
     }
 }
 
