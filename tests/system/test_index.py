@@ -230,9 +230,7 @@ def test_the_registry_of_the_search_decides(operate):
         search = f"orders --schema-registry {right} --where id=7"
         assert len(Commands(site.bootstrap).values(search)) == 1
 
-        site.stop(1)
         site.edit_files({"strandline.schema.registry.url": right})
-        site.start()
         assert len(Commands(site.bootstrap).values(search)) == 1
         eventually(lambda: set(site.runs()) - old_runs, "a run with the corrected registry")
         assert len(Commands(site.bootstrap).values(search)) == 1
