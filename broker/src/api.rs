@@ -24,7 +24,8 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use strandline_net::{
-    ClientConnection, ConnectionTask, Greeting, Outcome, Part, RefusedClient, Service, Slot,
+    ClientConnection, ConnectionTask, FREE_BYTES, Greeting, Outcome, Part, RefusedClient, Service,
+    Slot,
 };
 use strandline_node::call::form::{self, Incoming};
 use strandline_node::call::old_forms::OldForm;
@@ -270,10 +271,24 @@ macro_rules! pending {
     }};
 }
 
+/// Starts a request. One with long lists leaves the async workers even for its decoding.
+async fn start(
+    context: RequestContext,
+    session: &mut ProduceSession,
+    body: Bytes,
+) -> Result<Slot, WireError> {
+    if body.len() <= FREE_BYTES || context.header.api.api == Api::Produce {
+        return dispatch(context, session, body).await;
+    }
+    let detour = context.detour(LongRequest::Large);
+    let work = async move { dispatch(context, &mut ProduceSession::default(), body).await };
+    detour.decode(Box::pin(work)).await
+}
+
 /// Decodes a request, and decides which threads run its handler. Calls stay on the async workers,
 /// because brokers test each other with them.
 #[expect(clippy::too_many_lines, reason = "one line per API")]
-async fn start(
+async fn dispatch(
     context: RequestContext,
     session: &mut ProduceSession,
     body: Bytes,

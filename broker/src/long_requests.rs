@@ -5,14 +5,18 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use strandline_env::Pool;
 use strandline_net::{FREE_BYTES, Outcome, Slot};
-use strandline_wire::Api;
+use strandline_wire::{Api, WireError};
 
 use crate::security::quotas::Meter;
 
 /// A request of this size lists about a thousand topics or partitions.
 const SMALL_BYTES: usize = 16 << 10;
+const FAILED: Outcome = Outcome::Close("the handler has failed, or the broker stops");
+
+type Decoding = BoxFuture<'static, Result<Slot, WireError>>;
 
 /// The two pools. A console must not delay consumers and followers, so they do not share a queue.
 #[derive(Debug)]
@@ -78,19 +82,24 @@ pub(crate) struct Detour {
 impl Detour {
     /// Moves the work of a pending response to the pool.
     pub(crate) fn serve(self, slot: Slot) -> Slot {
-        let Self { pool, meter } = self;
-        let Slot::Pending(mut work) = slot else {
-            return slot;
-        };
-        if let Some(meter) = meter {
+        match slot {
+            Slot::Pending(work) => {
+                Slot::pending(async move { self.drive(work).await.unwrap_or(FAILED) })
+            }
+            ready => ready,
+        }
+    }
+
+    /// Runs the decoding of a request on the pool.
+    pub(crate) fn decode(self, work: Decoding) -> Decoding {
+        Box::pin(async move { self.drive(work).await.unwrap_or(Ok(Slot::Ready(FAILED))) })
+    }
+
+    async fn drive<T: Send + 'static>(self, mut work: BoxFuture<'static, T>) -> Option<T> {
+        if let Some(meter) = self.meter {
             work = Box::pin(async move { meter.timed(work).await });
         }
-        Slot::pending(async move {
-            let outcome = pool.drive(work).await;
-            outcome.unwrap_or(Outcome::Close(
-                "the handler has failed, or the broker stops",
-            ))
-        })
+        self.pool.drive(work).await.ok()
     }
 }
 

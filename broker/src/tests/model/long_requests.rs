@@ -6,10 +6,12 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::Request;
+use bytes::Bytes;
 use futures::future::join_all;
 use futures::poll;
 use strandline_console::{Connection, Mount};
 use strandline_env::{Parallelism, Pool, Shutdown};
+use strandline_net::FREE_BYTES;
 use strandline_wire::messages as m;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_wire::messages::metadata_request::MetadataRequestTopic;
@@ -86,6 +88,22 @@ async fn requests_of_tools_and_long_lists_wait_only_for_their_own_threads() {
         .await;
         assert_eq!(long.await.topics.len(), count.unwrap_or(1));
     }
+}
+
+// W-13
+#[tokio::test]
+async fn a_long_request_is_decoded_on_a_pool() {
+    let world = World::coordinating("group").await;
+    let pools = &world.broker().long_requests;
+    // This API's handler responds at once, and needs no pool.
+    let padding = Bytes::from(vec![0; FREE_BYTES]);
+    let request = m::ApiVersionsRequest::default().with_unknown_tagged_field(99, padding);
+    let mut response = pin!(world.call::<_, m::ApiVersionsResponse>(3, &request));
+    while_busy(&pools.large, async {
+        assert!(poll!(&mut response).is_pending());
+    })
+    .await;
+    response.await;
 }
 
 // W-13
