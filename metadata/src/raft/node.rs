@@ -260,7 +260,8 @@ impl RaftNode {
 
     /// Returns the leader in raft's current term.
     pub(super) fn raft_leadership(&self) -> Leadership {
-        let metrics = self.raft.metrics().borrow_watched().clone();
+        let watched = self.raft.metrics();
+        let metrics = watched.borrow_watched();
         let Some(leader) = metrics.current_leader else {
             return Leadership::Unknown;
         };
@@ -380,14 +381,14 @@ impl RaftNode {
     /// Waits until the raft node stops, and returns the reason.
     pub(crate) fn stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async {
-            let stopped = |m: &openraft::RaftMetrics<TypeConfig>| m.running_state.is_err();
-            let wait = self.raft.wait(None);
-            match wait.metrics(stopped, "the node stopped").await {
-                Ok(metrics) => metrics
-                    .running_state
-                    .err()
-                    .map_or_else(String::new, |e| e.to_string()),
-                Err(error) => error.to_string(),
+            let mut metrics = self.raft.metrics();
+            loop {
+                if let Err(error) = &metrics.borrow_watched().running_state {
+                    return error.to_string();
+                }
+                if metrics.changed().await.is_err() {
+                    return "raft is shutting down".to_owned();
+                }
             }
         })
     }

@@ -199,7 +199,11 @@ impl ReaderChunks {
     /// Releases the chunks that end at or before `position`.
     pub(crate) fn release_before(&mut self, segment: &SegmentRef, position: u64) {
         let here = (segment.entry.last_offset, position);
-        self.borrowed.retain(|end, _| *end > here);
+        while let Some(first) = self.borrowed.first_entry()
+            && *first.key() <= here
+        {
+            first.remove();
+        }
         while let Some(first) = self.kept.first_entry().filter(|first| *first.key() <= here) {
             self.kept_bytes -= first.remove().bytes;
         }
