@@ -1,5 +1,6 @@
 """One or three brokers with their default settings, whose topics are either untiered or tiered to MinIO over HTTPS."""
 
+import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -109,6 +110,13 @@ class Deployment:
 @contextmanager
 def https_store(bench: Bench) -> Iterator[MinIO]:
     with MinIO(bench.folder.absolute() / "minio") as store:
+        yield store
+
+
+@contextmanager
+def store_in_memory() -> Iterator[MinIO]:
+    """A real store does not share the broker's disk. On one disk, MinIO stops for seconds whenever the kernel writes the log back."""
+    with MinIO(tempfile.mkdtemp(prefix="strandline-s3-", dir="/dev/shm")) as store:
         yield store
 
 

@@ -14,7 +14,7 @@ from checks import require
 from minio import MinIO
 
 from .. import clients, uploads
-from ..deployment import PARTITIONS, Deployment, deployed, https_store
+from ..deployment import PARTITIONS, Deployment, deployed, store_in_memory
 from ..runner import Bench
 from . import workloads
 from .base import Scenario, hot_metrics
@@ -33,13 +33,13 @@ class Bulk:
     full_topic: str | None = None
 
 
-def store_of(bench: Bench, kind: str) -> AbstractContextManager[MinIO | None]:
-    return https_store(bench) if kind == "strandline" else nullcontext()
+def store_of(kind: str) -> AbstractContextManager[MinIO | None]:
+    return store_in_memory() if kind == "strandline" else nullcontext()
 
 
 @contextmanager
 def one_broker(bench: Bench, kind: str) -> Iterator[Bulk]:
-    with store_of(bench, kind) as store, deployed(bench, kind, store) as site:
+    with store_of(kind) as store, deployed(bench, kind, store) as site:
         site.first.start()
         workloads.warm(site)
         yield Bulk(site)
@@ -101,7 +101,7 @@ def latency(bench: Bench, bulk: Bulk) -> Figures:
 
 def replicated_latency(bench: Bench, kind: str) -> Figures:
     """The brokers together write as much as the single one."""
-    with store_of(bench, kind) as store, deployed(bench, kind, store, is_replicated=True) as site:
+    with store_of(kind) as store, deployed(bench, kind, store, is_replicated=True) as site:
         workloads.warm(site)
         return latency_beside_load(site, "bulk-latency-replicated", bench.sizes.equal_rate // len(site.brokers))
 

@@ -11,7 +11,7 @@ from checks import require, wait_until
 from minio import MinIO
 
 from .. import clients, floor, uploads
-from ..deployment import LIMIT_S, PARTITIONS, Deployment, deployed, https_store
+from ..deployment import LIMIT_S, PARTITIONS, Deployment, deployed, https_store, store_in_memory
 from ..goals import HTTPS_COMPRESSED
 from ..raw_store import evict_pages
 from ..runner import Bench
@@ -79,7 +79,7 @@ def even_uploads(bench: Bench, kind: str) -> Figures:
     """The window has two whole intervals between cuts. It starts after a third of one, when the load is steady."""
     sizes = bench.sizes
     lead_s, window_s = sizes.day_s / 3, 2 * sizes.day_s
-    with https_store(bench) as store, deployed(bench, kind, store) as site:
+    with store_in_memory() as store, deployed(bench, kind, store) as site:
         site.first.start()
         topic = site.create("steady")
         with uploads.yielding(store), uploads.recorded(store) as puts:
