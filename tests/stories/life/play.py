@@ -62,6 +62,7 @@ def play_episode(stage: Stage, episode: Episode) -> None:
 def play(stage: Stage, history: History, figures: dict[str, object]) -> None:
     for node in stage.site.nodes.values() if history.days else ():
         node.settings |= stored.SMALL_POOLS
+        node.env = {**node.env, **stored.PURGE_AT_ONCE}
     stage.set_up()
     for _ in range(FIRST_DAYS):
         rounds.pass_day(stage)

@@ -3,7 +3,7 @@
 import time
 
 from faulty_store import DENY, HANG, RESET, THROTTLE
-from life.actions.turn import STORE, TIME, TOPICS, Turn, action
+from life.actions.turn import OVERLAP_S, STORE, TIME, TOPICS, Turn, action
 from life.audit.rounds import LEAP_S
 from life.clients.producers import TRANSACTION_TIMEOUT_S, Session
 from life.mix import BRIEF, EVENTS, HOUR
@@ -11,6 +11,8 @@ from life.oracle.facts import Place
 from life.world.site import SMALL_DISK_MIB, kill, spawn
 
 LARGE_RECORD_BYTES = 1 << 19
+# A partition is busy from 32 MiB.
+BUSY_BYTES = 36 << 20
 SHORT_LIVED_PRODUCERS = 500
 
 
@@ -77,6 +79,24 @@ def burst(turn: Turn) -> None:
             # A crashed producer's transaction keeps the records on the disk until it times out.
             leap_s=TRANSACTION_TIMEOUT_S,
         )
+
+
+@action("burst", weight=2)
+def busy_partition(turn: Turn) -> None:
+    """A producer writes until its leader sends parts ahead of the cut. The later actions meet that unfinished upload."""
+    topic, bucket = turn.ledger.topics[BRIEF], turn.site.bucket
+    if turn.stage.mix.has("small_disks") or not topic.is_uploading:
+        return
+    topic.has_large_records = True
+    # Older records would lower the partition's rate.
+    turn.operator.try_command("topics", "upload", BRIEF)
+    client, earlier = turn.stage.shared.client(), bucket.unfinished_parts().keys()
+    for _ in range(BUSY_BYTES // LARGE_RECORD_BYTES):
+        turn.waits.until("client_stalls", lambda: write_once(turn, Session(client), Place(BRIEF, 0), LARGE_RECORD_BYTES))
+    # A cut, an open transaction or a fault can prevent it.
+    if turn.waits.at_most(OVERLAP_S, lambda: bucket.unfinished_parts().keys() - earlier):
+        turn.did(topic)
+        turn.hold()
 
 
 @action()

@@ -38,6 +38,7 @@ def check_bucket(stage: Stage) -> None:
 
     def judge() -> list[Finding]:
         values = {key: values_in(it.data) for key, it in stage.site.bucket.snapshot().items()}
+        values |= {key: values_in(part) for key, part in stage.site.bucket.unfinished_parts().items()}
         return space.judge_bucket(stage.ledger, values, now) + searches.judge_stored_runs(stage)
 
     # The sweep of the recovery catalogue is hourly.
@@ -56,6 +57,8 @@ def check_verify(stage: Stage) -> None:
 
 # A history has too few records to fill pools of the default size, so these would look like leaks.
 SMALL_POOLS = {"strandline.tail.memory.bytes": 1 << 18, "strandline.cache.memory.bytes": 1 << 18}
+# Otherwise the allocator reuses resident memory for nearly empty pages, which a history does too rarely to reach the limit.
+PURGE_AT_ONCE = {"MIMALLOC_PURGE_DELAY": "0"}
 
 
 class Meter:

@@ -16,6 +16,8 @@ TOLERANCE = 1.15
 # A difference below these is noise.
 NOISE = {"memory": 4 << 20, "handles": 30, "files": 30, "disk bytes": 1 << 19, "objects": 30, "requests": 30}
 MIN_SAMPLES = 45
+# Until then, the brokers' threads still touch new pages of the allocator.
+WARM_UP_DAYS = 45
 
 
 class Sample(NamedTuple):
@@ -90,7 +92,7 @@ def levels(samples: Sequence[Sample], retention_days: int) -> dict[str, tuple[fl
 
     It takes their lower quartiles, because a busy machine causes retries on some days.
     """
-    steady = [each.counts for each in samples if each.day > retention_days + (SEGMENT_S + LEAPS_S) / DAY]
+    steady = [each.counts for each in samples if each.day > max(WARM_UP_DAYS, retention_days + (SEGMENT_S + LEAPS_S) / DAY)]
     if len(steady) < MIN_SAMPLES:
         return {}
     third = len(steady) // 3

@@ -62,6 +62,11 @@ class Bucket:
         with self._lock:
             return dict(self._objects)
 
+    def unfinished_parts(self) -> dict[str, bytes]:
+        """Returns the parts of the unfinished uploads, as `key#upload-number`."""
+        with self._lock:
+            return {f"{it.key}#{name}-{at}": part for name, it in self._uploads.items() for at, part in it.parts.items()}
+
     def damage(self, key: str, data: bytes | None, is_final: bool = False) -> None:
         """Changes an object's bytes, or removes it for None. Unless that is final, `repair` brings the intact version back."""
         with self._lock:
