@@ -115,7 +115,7 @@ def https_store(bench: Bench) -> Iterator[MinIO]:
 
 @contextmanager
 def store_in_memory() -> Iterator[MinIO]:
-    """A real store does not share the broker's disk. On one disk, MinIO stops for seconds whenever the kernel writes the log back."""
+    """A real store has its own disks. On the broker's, MinIO stops for seconds whenever the kernel writes the log back."""
     with MinIO(tempfile.mkdtemp(prefix="strandline-s3-", dir="/dev/shm")) as store:
         yield store
 
