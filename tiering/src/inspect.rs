@@ -15,7 +15,9 @@ mod unfinished;
 mod unreferenced;
 mod verify;
 
-pub use describe::{StoredPartition, StoredRange, StoredTopic, TopicNames, describe_topic};
+pub use describe::{
+    CutTopic, CutTopics, StoredPartition, StoredRange, StoredTopic, describe_topic,
+};
 pub use discover::partition_prefixes;
 pub use finding::{Finding, FindingKind, Findings, InspectError};
 pub use partition::VerifyProgress;

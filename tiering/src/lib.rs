@@ -51,8 +51,9 @@ pub use cost::Fees;
 pub use error::TieringError;
 pub use expire::{ExpireRequest, ExpireWithUpload, Expired};
 pub use inspect::{
-    Finding, FindingKind, Findings, InspectError, StoredPartition, StoredRange, StoredTopic,
-    TopicNames, VerifyProgress, VerifyReport, describe_topic, partition_prefixes, verify_bucket,
+    CutTopic, CutTopics, Finding, FindingKind, Findings, InspectError, StoredPartition,
+    StoredRange, StoredTopic, VerifyProgress, VerifyReport, describe_topic, partition_prefixes,
+    verify_bucket,
 };
 pub use key::names::SegmentName;
 pub use key::{PartitionKeys, RECOVERY_PREFIX};

@@ -13,7 +13,7 @@ use strandline_env::Clock;
 use strandline_node::bucket_options;
 use strandline_recovery::{Catalogue, verify_catalogues, verify_chains};
 use strandline_tiering::{
-    InspectError, RemoteTier, RemoteTierOptions, TopicNames, VerifyProgress, VerifyReport,
+    CutTopic, CutTopics, InspectError, RemoteTier, RemoteTierOptions, VerifyProgress, VerifyReport,
     describe_topic, verify_bucket,
 };
 use strandline_types::BrokerId;
@@ -116,8 +116,8 @@ async fn verify_all(
 /// Describes a topic in the configured bucket.
 pub(crate) fn tier(config: &BrokerConfig, options: &TierOptions) -> Result<Output, InspectFailure> {
     let topic = with_bucket(config, async |bucket| {
-        let names = names_in_cuts(bucket).await;
-        describe_topic(bucket, &options.topic, options.segments, &names).await
+        let cuts = topics_in_cuts(bucket).await;
+        describe_topic(bucket, &options.topic, options.segments, &cuts).await
     })?;
     let text = if options.json {
         serde_json::to_string_pretty(&topic)?
@@ -128,18 +128,20 @@ pub(crate) fn tier(config: &BrokerConfig, options: &TierOptions) -> Result<Outpu
     Ok(Output { text, has_problems })
 }
 
-/// Returns the names in each cluster's newest cut. Without a readable one, the manifests give the names.
-async fn names_in_cuts(bucket: &Arc<Bucket>) -> TopicNames {
-    let mut names = TopicNames::new();
+/// Reads each cluster's newest cut. Without a readable one, the manifests give the names.
+async fn topics_in_cuts(bucket: &Arc<Bucket>) -> CutTopics {
+    let mut cuts = CutTopics::new();
     for cluster_id in Catalogue::clusters(bucket).await.unwrap_or_default() {
         let catalogue = Catalogue::new(Arc::clone(bucket), &cluster_id);
-        if let Ok(Some(cut)) = catalogue.newest_readable().await {
-            let topics = cut.topics.iter();
-            let topics = topics.map(|(topic_id, topic)| (*topic_id, topic.name.to_string()));
-            names.insert(cluster_id, topics.collect());
-        }
+        let cut = catalogue.newest_readable().await.ok().flatten();
+        let topics = cut.iter().flat_map(|cut| &cut.topics).map(|(id, topic)| {
+            let name = topic.name.to_string();
+            let partitions = topic.partitions.len();
+            (*id, CutTopic { name, partitions })
+        });
+        cuts.insert(cluster_id, topics.collect());
     }
-    names
+    cuts
 }
 
 fn with_bucket<T>(

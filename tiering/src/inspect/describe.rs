@@ -15,14 +15,26 @@ use crate::manifest::SegmentEntry;
 /// Number of topics or partitions that are read concurrently.
 const PARALLEL_CHAINS: usize = 16;
 
-/// The names of topics, by their cluster's id and their own.
-pub type TopicNames = HashMap<String, HashMap<TopicId, String>>;
+/// The topics in each cluster's newest cut, by the cluster's id and their own. A cluster whose cuts
+/// cannot be read has none.
+pub type CutTopics = HashMap<String, HashMap<TopicId, CutTopic>>;
+
+/// A topic that exists, or that is in its undo window.
+#[derive(Debug, Clone)]
+pub struct CutTopic {
+    /// Its name in the cut.
+    pub name: String,
+    /// The number of its partitions.
+    pub partitions: usize,
+}
 
 /// The tiered data of all topics with one name. A recreated topic has a new id.
 #[derive(Debug, Default, Serialize)]
 pub struct StoredTopic {
     /// The partitions that have a manifest, sorted by cluster, topic id and index. Those of copies come last.
     pub partitions: Vec<StoredPartition>,
+    /// Whether the bucket was too large for a listing. Partitions that no newest cut has are then missing.
+    pub is_from_cuts: bool,
     /// The problems that may make the description incomplete.
     #[serde(flatten)]
     pub findings: Findings,
@@ -70,21 +82,24 @@ pub struct StoredRange {
 
 /// Describes the topics named `topic`. With `is_per_segment`, each segment is a separate range.
 ///
-/// `names` takes precedence over the manifests, which keep the old name of a restored topic. Each topic
-/// that it lacks costs three more requests.
+/// `cuts` takes precedence over the manifests, which keep the old name of a restored topic. Each topic
+/// that a listing finds besides them costs three more requests.
 pub async fn describe_topic(
     bucket: &Bucket,
     topic: &str,
     is_per_segment: bool,
-    names: &TopicNames,
+    cuts: &CutTopics,
 ) -> Result<StoredTopic, InspectError> {
-    let name_of = |cluster_id: &str, topic_id| names.get(cluster_id)?.get(&topic_id);
+    let name_of = |cluster_id: &str, topic_id| Some(&cuts.get(cluster_id)?.get(&topic_id)?.name);
     let is_named = |found: &FoundPartition| name_of(&found.cluster_id, found.topic_id).is_some();
     let may_match =
         |cluster_id: &str, topic_id| name_of(cluster_id, topic_id).is_none_or(|name| name == topic);
-    let found = discover_topics(bucket, may_match).await?;
+    let found = discover_topics(bucket, may_match, partitions_in(cuts, topic)).await?;
     let copies = found.copies(bucket).await?;
-    let mut stored = StoredTopic::default();
+    let mut stored = StoredTopic {
+        is_from_cuts: found.is_from_cuts,
+        ..StoredTopic::default()
+    };
     for finding in found.findings.listed {
         if finding.kind.is_problem() {
             stored.findings.add(finding);
@@ -124,11 +139,28 @@ pub async fn describe_topic(
     stored.partitions.sort_by_key(|partition| partition.is_copy);
     if !stored.partitions.is_empty() || stored.findings.problems > 0 {
         Ok(stored)
-    } else if found.clusters.is_empty() && found.partitions.is_empty() && names.is_empty() {
+    } else if found.clusters.is_empty() && found.partitions.is_empty() && cuts.is_empty() {
         Err(InspectError::Empty)
     } else {
         Err(InspectError::UnknownTopic(topic.to_owned()))
     }
+}
+
+/// Returns the partitions of the topics with this name, or none if a cluster's topics are unknown.
+fn partitions_in(cuts: &CutTopics, name: &str) -> Vec<FoundPartition> {
+    let mut found = Vec::new();
+    for (cluster_id, topics) in cuts {
+        if topics.is_empty() {
+            return Vec::new();
+        }
+        for (topic_id, topic) in topics.iter().filter(|(_, topic)| topic.name == name) {
+            let indexes = (0..).take(topic.partitions);
+            found.extend(
+                indexes.filter_map(|index| FoundPartition::new(cluster_id, *topic_id, index)),
+            );
+        }
+    }
+    found
 }
 
 /// Returns the partitions of one topic id, or none if a manifest shows that it has another name.

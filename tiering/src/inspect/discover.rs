@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use futures::future::OptionFuture;
 use futures::{StreamExt, stream};
 use strandline_bucket::{Bucket, BucketError, Children, ObjectInfo, StoreKind};
 use strandline_types::TopicId;
@@ -11,6 +12,8 @@ use crate::copy_mark::CopyMark;
 use crate::key::{self, ObjectKind, PartitionKeys, TABLES};
 
 const PARALLEL_LISTINGS: usize = 32;
+/// A bucket with more objects is not listed whole.
+const SMALL_BUCKET_OBJECTS: usize = 10_000;
 /// The prefixes above a partition: its hash, its cluster and its topic.
 const LEVELS: usize = 3;
 
@@ -23,6 +26,18 @@ pub(super) struct FoundPartition {
     pub(super) keys: PartitionKeys,
 }
 
+impl FoundPartition {
+    /// Returns `None` if the cluster id is invalid.
+    pub(super) fn new(cluster_id: &str, topic_id: TopicId, partition: i32) -> Option<Self> {
+        Some(Self {
+            cluster_id: cluster_id.to_owned(),
+            topic_id,
+            partition,
+            keys: PartitionKeys::new(cluster_id, topic_id, partition).ok()?,
+        })
+    }
+}
+
 /// The contents of a bucket above the partitions.
 #[derive(Debug, Default)]
 pub(super) struct Discovered {
@@ -33,6 +48,8 @@ pub(super) struct Discovered {
     /// The prefixes that have tables.
     pub(super) table_roots: Vec<String>,
     pub(super) findings: Findings,
+    /// Whether the partitions come from cuts, and not from a listing.
+    pub(super) is_from_cuts: bool,
 }
 
 /// Returns the partitions of a cluster that have a prefix in the bucket.
@@ -60,17 +77,25 @@ pub(super) async fn discover(bucket: &Bucket) -> Result<Discovered, InspectError
 
 /// Like [`discover`], but only for the topics that `is_wanted` accepts, by their cluster and id.
 ///
-/// Any hash can have a partition of a wanted topic, so each costs two requests. A bucket with few
-/// objects per hash is listed whole instead.
+/// Any hash can have a partition of a wanted topic, so each costs two requests. A small bucket is
+/// listed whole instead. A large one is not listed at all if the cuts name some partitions.
 pub(super) async fn discover_topics(
     bucket: &Bucket,
     is_wanted: impl Fn(&str, TopicId) -> bool,
+    in_cuts: Vec<FoundPartition>,
 ) -> Result<Discovered, InspectError> {
     let mut found = Discovered::default();
+    // A directory has no pages, and its requests are free.
+    let is_remote = bucket.kind() != StoreKind::LocalDirectory;
+    let tree = &OptionFuture::from(is_remote.then(|| list_whole(bucket)))
+        .await
+        .flatten();
+    if is_remote && tree.is_none() && !in_cuts.is_empty() {
+        found.partitions = in_cuts;
+        found.is_from_cuts = true;
+        return Ok(found.sorted());
+    }
     let hashes = found.add(bucket.list_children("").await?);
-    // Pages follow each other, so more of them would take longer than the concurrent listings.
-    let max_pages = hashes.len().div_ceil(PARALLEL_LISTINGS);
-    let tree = &list_whole(bucket, max_pages).await;
     let list = |prefix: String| async move {
         match tree {
             Some(tree) => Ok(tree.get(&prefix).cloned().unwrap_or_default()),
@@ -84,19 +109,17 @@ pub(super) async fn discover_topics(
     found.descend(hashes, list, may_enter).await
 }
 
-/// Returns the children of each prefix above the partitions, if the whole bucket fits into `max_pages`.
-async fn list_whole(bucket: &Bucket, max_pages: usize) -> Option<HashMap<String, Children>> {
-    // A directory has no pages, and its requests are free.
-    if bucket.kind() == StoreKind::LocalDirectory {
-        return None;
-    }
+/// Returns the children of each prefix above the partitions, if the bucket is small.
+async fn list_whole(bucket: &Bucket) -> Option<HashMap<String, Children>> {
     let mut listing = bucket.listing("");
     let mut tree = HashMap::new();
-    for _ in 0..=max_pages {
+    let mut objects = 0;
+    while objects <= SMALL_BUCKET_OBJECTS {
         // After a failure, the listings of the prefixes show what it affects.
         let Some(page) = listing.next_page().await.ok()? else {
             return Some(tree);
         };
+        objects += page.len();
         for object in page {
             add_to_tree(&mut tree, object);
         }
@@ -160,9 +183,13 @@ impl Discovered {
             }
             level.retain(|prefix| may_enter(prefix));
         }
+        Ok(self.sorted())
+    }
+
+    fn sorted(mut self) -> Self {
         let order = |p: &FoundPartition| (p.cluster_id.clone(), p.topic_id.0, p.partition);
         self.partitions.sort_by_cached_key(order);
-        Ok(self)
+        self
     }
 
     /// Records a listing, and returns the prefixes to list next.
@@ -208,14 +235,8 @@ impl Discovered {
 
 fn parse_partition(prefix: &str) -> Option<FoundPartition> {
     let mut parts = prefix.split('/').skip(1);
-    let cluster_id = parts.next()?.to_owned();
+    let cluster_id = parts.next()?;
     let topic_id = parts.next()?.parse().ok()?;
     let partition = parts.next()?.parse().ok()?;
-    let keys = PartitionKeys::new(&cluster_id, topic_id, partition).ok()?;
-    (keys.prefix() == prefix).then_some(FoundPartition {
-        cluster_id,
-        topic_id,
-        partition,
-        keys,
-    })
+    FoundPartition::new(cluster_id, topic_id, partition).filter(|it| it.keys.prefix() == prefix)
 }

@@ -95,6 +95,7 @@ pub(super) fn topic(name: &str, url: &str, topic: &StoredTopic) -> String {
     }
     lines.extend(findings(&topic.findings));
     lines.push(match topic.findings.problems {
+        0 if topic.is_from_cuts => "These are the partitions in the newest cut. Any later offsets are only on the brokers' disks.".to_owned(),
         0 => "Any later offsets and other partitions are only on the brokers' disks.".to_owned(),
         _ => "The result may be incomplete. Run `strandline verify`.".to_owned(),
     });

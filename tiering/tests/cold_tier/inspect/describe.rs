@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, Op};
 use strandline_tiering::{
-    InspectError, PartitionKeys, RemotePartitionId, TopicNames, describe_topic,
+    CutTopic, CutTopics, InspectError, PartitionKeys, RemotePartitionId, describe_topic,
 };
 use strandline_types::TopicId;
 use uuid::Uuid;
@@ -16,7 +16,7 @@ use crate::support::{Log, bucket, faulty, id, lead, small, tier};
 #[tokio::test]
 async fn ranges_begin_at_the_log_start_and_show_gaps() {
     let bucket = bucket("memory:");
-    let none = TopicNames::new();
+    let none = CutTopics::new();
     released::write(&bucket).await;
     let topic = describe_topic(&bucket, "flights", false, &none)
         .await
@@ -46,7 +46,7 @@ async fn ranges_begin_at_the_log_start_and_show_gaps() {
 #[tokio::test]
 async fn topics_are_selected_by_name_and_damage_affects_only_its_topic() {
     let bucket = bucket("memory:");
-    let none = TopicNames::new();
+    let none = CutTopics::new();
     let describe = |name| describe_topic(&bucket, name, false, &none);
     assert!(matches!(describe("x").await, Err(InspectError::Empty)));
     fill(&bucket, 0).await;
@@ -82,16 +82,24 @@ async fn add_topic(bucket: &Arc<Bucket>, name: &str, topic_id: TopicId) {
     Log::regular(1, 1).upload(&leader).await;
 }
 
-fn names(topics: impl IntoIterator<Item = (TopicId, &'static str)>) -> TopicNames {
-    let topics = topics.into_iter().map(|(id, name)| (id, name.to_owned()));
-    TopicNames::from([("cluster".to_owned(), topics.collect())])
+fn names(topics: impl IntoIterator<Item = (TopicId, &'static str)>) -> CutTopics {
+    let topics = topics.into_iter().map(|(id, name)| {
+        (
+            id,
+            CutTopic {
+                name: name.to_owned(),
+                partitions: 1,
+            },
+        )
+    });
+    CutTopics::from([("cluster".to_owned(), topics.collect())])
 }
 
 #[tokio::test]
 async fn topics_with_other_names_are_not_read() {
     let (store, bucket) = faulty();
     fill(&bucket, 0).await;
-    let count_reads = async |names: &TopicNames| {
+    let count_reads = async |names: &CutTopics| {
         let before = store.gets();
         let topic = describe_topic(&bucket, "flights", false, names).await;
         assert_eq!(topic.unwrap().partitions.len(), 1);
@@ -125,6 +133,39 @@ async fn a_topic_that_no_cut_lists_is_found_under_the_hash_of_another() {
         let topic = describe_topic(&bucket, "flights", false, &names).await;
         assert_eq!(topic.unwrap().partitions.len(), 2, "{url}");
     }
+}
+
+#[tokio::test]
+async fn a_large_bucket_is_listed_only_if_the_cuts_cannot_name_the_partitions() {
+    let bucket = bucket("memory:");
+    fill(&bucket, 0).await;
+    let others = Vec::from_iter((1..=100).map(|number| TopicId(Uuid::from_u128(number))));
+    for topic_id in &others {
+        let keys = PartitionKeys::new("cluster", *topic_id, 0).unwrap();
+        for number in 0..120 {
+            put(&bucket, &keys.absolute(&number.to_string()), b"x").await;
+        }
+    }
+    let mut cuts = names(
+        others
+            .iter()
+            .map(|id| (*id, "other"))
+            .chain([(id(0).topic_id, "flights")]),
+    );
+    let listings = || bucket.metrics().requests(Op::List, "ok");
+    let describe = async |cuts: &CutTopics| {
+        let before = listings();
+        let topic = describe_topic(&bucket, "flights", false, cuts)
+            .await
+            .unwrap();
+        assert_eq!(topic.partitions.len(), 1);
+        assert_eq!(topic.is_from_cuts, listings() - before < 20);
+        topic.is_from_cuts
+    };
+    assert!(describe(&cuts).await);
+    assert!(!describe(&names([(others[0], "other")])).await);
+    cuts.insert("unreadable".to_owned(), Default::default());
+    assert!(!describe(&cuts).await);
 }
 
 #[tokio::test]
