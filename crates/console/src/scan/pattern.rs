@@ -13,7 +13,11 @@ const MAX_COMPILED_BYTES: usize = 1 << 20;
 /// These take a few seconds.
 const MAX_STEPS: usize = 1 << 28;
 
-pub(super) struct Pattern(NFA);
+pub(super) struct Pattern {
+    nfa: NFA,
+    /// Whether a match can start with each byte. The others cost no step while no match is in progress.
+    can_start: [bool; 256],
+}
 
 /// The steps that remain for some searches with one pattern, and their memory.
 pub(crate) struct Searches {
@@ -58,18 +62,18 @@ impl Pattern {
             .which_captures(WhichCaptures::None)
             .nfa_size_limit(Some(MAX_COMPILED_BYTES));
         let compiled = NFA::compiler().configure(config).build_from_hir(&parsed);
-        compiled
-            .map(Self)
-            .map_err(|error| match error.size_limit() {
-                Some(bytes) => unusable(format!(
-                    "its compiled form exceeds the size limit of {bytes} bytes"
-                )),
-                None => unusable(error),
-            })
+        let nfa = compiled.map_err(|error| match error.size_limit() {
+            Some(bytes) => unusable(format!(
+                "its compiled form exceeds the size limit of {bytes} bytes"
+            )),
+            None => unusable(error),
+        })?;
+        let can_start = first_bytes(&nfa);
+        Ok(Self { nfa, can_start })
     }
 
     pub(super) fn is_in(&self, bytes: &[u8], searches: &mut Searches) -> Result<bool, OutOfSteps> {
-        let nfa = &self.0;
+        let nfa = &self.nfa;
         let Searches {
             left_steps,
             current,
@@ -79,7 +83,14 @@ impl Pattern {
         } = searches;
         visited.resize(nfa.states().len(), 0);
         next.clear();
-        for at in 0..=bytes.len() {
+        let mut at = 0;
+        while let Some(rest) = bytes.get(at..) {
+            if next.is_empty() {
+                let start = rest
+                    .iter()
+                    .position(|byte| self.can_start[usize::from(*byte)]);
+                at += start.unwrap_or(rest.len());
+            }
             *round += 1;
             current.clear();
             std::mem::swap(current, next);
@@ -104,9 +115,44 @@ impl Pattern {
                     State::ByteRange { .. } | State::Look { .. } | State::Fail => {}
                 }
             }
+            at += 1;
         }
         Ok(false)
     }
+}
+
+/// Assumes that each assertion holds, such as a word's boundary.
+fn first_bytes(nfa: &NFA) -> [bool; 256] {
+    let mut can_start = [false; 256];
+    let mut visited = vec![false; nfa.states().len()];
+    let mut pending = vec![nfa.start_anchored()];
+    while let Some(id) = pending.pop() {
+        if std::mem::replace(&mut visited[id], true) {
+            continue;
+        }
+        let ranges = match nfa.state(id) {
+            State::ByteRange { trans } => std::slice::from_ref(trans),
+            State::Sparse(ranges) => &ranges.transitions,
+            State::Look { next, .. } | State::Capture { next, .. } => {
+                pending.push(*next);
+                continue;
+            }
+            State::Union { alternates } => {
+                pending.extend_from_slice(alternates);
+                continue;
+            }
+            State::BinaryUnion { alt1, alt2 } => {
+                pending.extend([*alt1, *alt2]);
+                continue;
+            }
+            State::Dense(_) | State::Match { .. } => return [true; 256],
+            State::Fail => continue,
+        };
+        for byte in ranges.iter().flat_map(|range| range.start..=range.end) {
+            can_start[usize::from(byte)] = true;
+        }
+    }
+    can_start
 }
 
 fn unusable(error: impl ToString) -> ApiError {
@@ -164,6 +210,6 @@ mod tests {
         let mut searches = Searches::default();
         let record = "0".repeat(100_000) + "error: timeout";
         assert_eq!(pattern.is_in(record.as_bytes(), &mut searches), Ok(true));
-        assert!(MAX_STEPS - searches.left_steps < 101_000);
+        assert!(MAX_STEPS - searches.left_steps < 100);
     }
 }
