@@ -1,6 +1,6 @@
 //! Controller logic for creating, finding and deleting ACLs. Rule: Q-46.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 use strandline_config::AddressRange;
@@ -15,6 +15,8 @@ use crate::record::Record;
 
 /// Maximum size of a resource name, a principal and a host, in bytes.
 const MAX_BYTES: usize = 4096;
+/// These take under a second, in which the controller decides nothing else.
+const MAX_COMPARISONS: usize = 10_000_000;
 
 /// How a filter's name selects patterns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,19 +106,56 @@ pub(crate) fn create(image: &Image, acls: &[Acl]) -> Decision<Vec<Result<(), Req
 /// Deletes the selected ACLs, and returns them per filter.
 pub(crate) fn delete(image: &Image, filters: &[AclFilter]) -> Decision<Vec<Vec<Acl>>> {
     check_count(filters.len())?;
-    let mut selected = Vec::new();
-    let mut count = 0;
-    for filter in filters {
-        let acls = filter.select(image.acls());
-        let acls: Vec<_> = acls.take(MAX_RECORDS_PER_USER_OP + 1).collect();
-        count += acls.len();
-        check_count(count)?;
-        selected.push(acls);
-    }
+    let selected = select_each(filters, image.acls())?;
     let deleted: BTreeSet<_> = selected.iter().flatten().cloned().collect();
     let taken = copied_acls::take_over(image, deleted.iter());
     let records = deleted.into_iter().map(Record::RemoveAccessControlEntry);
     Ok((records.chain(taken).collect(), selected))
+}
+
+/// The exact texts that a filter asks for. `None` stands for any.
+#[derive(PartialEq, Eq, Hash)]
+struct FilterKey<'a> {
+    name: Option<&'a str>,
+    principal: Option<&'a str>,
+}
+
+/// Returns the ACLs of each filter. An ACL is compared only with the filters whose key fits it.
+fn select_each(filters: &[AclFilter], acls: &AclsImage) -> Result<Vec<Vec<Acl>>, RequestError> {
+    let mut by_key: HashMap<_, Vec<usize>> = HashMap::new();
+    for (position, filter) in filters.iter().enumerate() {
+        let name = (filter.name.as_deref()).filter(|_| filter.pattern != PatternFilter::Match);
+        let principal = filter.principal.as_deref();
+        by_key
+            .entry(FilterKey { name, principal })
+            .or_default()
+            .push(position);
+    }
+    let mut selected = vec![Vec::new(); filters.len()];
+    let mut count = 0;
+    let mut comparisons = 0;
+    for (resource, pattern_type, entries) in acls.iter() {
+        for entry in entries {
+            let keys = [None, Some(resource.name)].map(|name| {
+                [None, Some(&*entry.principal)].map(|principal| FilterKey { name, principal })
+            });
+            let fitting = keys.as_flattened().iter().filter_map(|key| by_key.get(key));
+            for &position in fitting.flatten() {
+                let filter = &filters[position];
+                comparisons += 1;
+                if filter.matches_pattern(resource, pattern_type) && filter.matches_entry(entry) {
+                    selected[position].push(acl_of(resource, pattern_type, entry));
+                    count += 1;
+                }
+            }
+            check_count(count)?;
+            if comparisons > MAX_COMPARISONS {
+                let text = "the filters take too long to compare with all ACLs: send fewer at once, or give each a principal or an exact name";
+                return Err(RequestError::InvalidRequest(text.to_owned()));
+            }
+        }
+    }
+    Ok(selected)
 }
 
 fn check_count(count: usize) -> Result<(), RequestError> {

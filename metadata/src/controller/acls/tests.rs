@@ -52,6 +52,7 @@ fn filters_select_by_every_field() {
         let expected: Vec<_> = expected.iter().map(|at| acl(all[*at])).collect();
         let selected: Vec<_> = filter.select(image.acls()).collect();
         assert_eq!(selected, expected, "{filter:?}");
+        assert_eq!(delete(&image, &[filter]).unwrap().1, [expected]);
     };
     check(|_| {}, &[0, 1, 2, 3, 4]);
     check(|filter| filter.kind = Some(ResourceType::Group), &[]);
@@ -91,6 +92,31 @@ fn a_request_changes_a_limited_number_of_acls() {
     assert!(delete(&image, &vec![any(); MAX_RECORDS_PER_USER_OP / 2 + 1]).is_err());
     let many = vec![acl("a User:a * +Read"); MAX_RECORDS_PER_USER_OP + 1];
     assert!(create(&image, &many).is_err());
+}
+
+// W-13
+#[test]
+fn only_filters_without_a_principal_or_a_name_are_compared_with_all_acls() {
+    let all = Vec::from_iter((0..2000).map(|at| format!("t{at} User:{at} * +Read")));
+    let image = with_acls(&Vec::from_iter(all.iter().map(String::as_str)));
+    let deleted = |change: fn(&mut AclFilter, usize)| {
+        let mut filters = vec![any(); 6000];
+        filters
+            .iter_mut()
+            .zip(0..)
+            .for_each(|(filter, at)| change(filter, at));
+        delete(&image, &filters).map(|(records, _)| records.len())
+    };
+    assert_eq!(
+        deleted(|filter, at| filter.name = Some(format!("t{at}"))),
+        Ok(2000)
+    );
+    assert_eq!(
+        deleted(|filter, at| filter.principal = Some(format!("User:{at}"))),
+        Ok(2000)
+    );
+    let slow = deleted(|filter, at| filter.host = Some(at.to_string()));
+    assert!(slow.unwrap_err().to_string().contains("too long"));
 }
 
 #[test]
