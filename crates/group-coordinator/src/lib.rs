@@ -30,6 +30,7 @@ mod share;
 mod share_requests;
 mod staged;
 mod subscription;
+mod subscriptions;
 mod timers;
 mod writer;
 

@@ -100,9 +100,12 @@ pub(crate) fn heartbeat(
     context: &mut Context<'_>,
     mut request: ConsumerHeartbeatRequest,
 ) -> Result<ConsumerHeartbeatReply, Rejection> {
+    if request.member_epoch < 0 {
+        return leave(group, context, request);
+    }
+    group.check_subscription(&request)?;
     let instance_id = request.instance_id.as_deref();
     let id = match request.member_epoch {
-        ..0 => return leave(group, context, request),
         0 => join(group, context, &request)?,
         epoch => {
             let member = group.member(&request.member_id, instance_id)?;

@@ -3,18 +3,21 @@
 //! Rules: N-3, N-22, N-26.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+
+use strandline_types::TopicId;
 
 use super::assignor::Assignor;
 use super::group::ConsumerGroup;
-use super::messages::MatchedTopics;
+use super::messages::{ConsumerHeartbeatRequest, MatchedTopics, Rejection};
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::consumer::assignor::problem::{Problem, Subscriber};
 use crate::context::Context;
 use crate::rebalances::{Cause, RebalanceReason};
-use crate::records::{ConsumerKey, Details, Epoch};
+use crate::records::{ConsumerKey, Details, Epoch, Subscription};
+use crate::subscriptions::{check_room, distinct};
 
 impl ConsumerGroup {
     /// Stores what a member has said, and bumps the group epoch if that can change the target.
@@ -82,7 +85,8 @@ impl ConsumerGroup {
         let cluster = context.cluster;
         if self.epoch == self.target.epoch && self.checked_version != Some(cluster.version()) {
             self.checked_version = Some(cluster.version());
-            if self.hash_topics(cluster) != self.topics_hash {
+            let names = self.subscribed_topics().into_iter();
+            if hash_topics(names.filter_map(|name| cluster.topic(name))) != self.topics_hash {
                 self.bump_epoch();
                 context.note_rebalance(&self.id, Cause::new(RebalanceReason::TopicsChanged));
             }
@@ -95,7 +99,9 @@ impl ConsumerGroup {
         if (self.assigned_at_ms).is_some_and(|at_ms| now_ms - at_ms < interval_ms) {
             return;
         }
-        let targets = self.assignor(context.config).assign(&self.problem(cluster));
+        let problem = self.problem(cluster);
+        let targets = self.assignor(context.config).assign(&problem);
+        self.topics_hash = hash_topics(problem.topics.into_iter());
         for (member, target) in self.members.values_mut().zip(targets) {
             if member.target != target {
                 member.target = target;
@@ -108,7 +114,6 @@ impl ConsumerGroup {
             stamp: context.now_ms,
         };
         self.assigned_at_ms = Some(now_ms);
-        self.topics_hash = self.hash_topics(cluster);
         self.checked_version = Some(cluster.version());
         self.changed
             .extend([ConsumerKey::Epoch, ConsumerKey::TargetEpoch]);
@@ -116,27 +121,31 @@ impl ConsumerGroup {
 
     pub(crate) fn subscribed_topics(&self) -> BTreeSet<&str> {
         let subscriptions = self.subscriptions.keys();
-        subscriptions
-            .flat_map(|subscription| self.topics_of(subscription))
-            .collect()
+        distinct(subscriptions.flat_map(|subscription| self.topics_of(subscription)))
     }
 
-    /// Hashes the ids and partition counts with FNV-1a, which is the same on every broker.
-    fn hash_topics(&self, cluster: &dyn Cluster) -> i64 {
-        let mut hash = None;
-        let names = self.subscribed_topics();
-        for (id, count) in names.into_iter().filter_map(|name| cluster.topic(name)) {
-            let hash = hash.get_or_insert(0xcbf2_9ce4_8422_2325_u64);
-            for byte in id.0.into_bytes().into_iter().chain(count.to_be_bytes()) {
-                *hash = (*hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-            }
+    /// Fails if the heartbeat brings a subscription that no member has, and the group has no room for it.
+    pub(super) fn check_subscription(
+        &self,
+        request: &ConsumerHeartbeatRequest,
+    ) -> Result<(), Rejection> {
+        let mut known = self.subscriptions.keys();
+        let sizes = known.clone().map(|subscription| {
+            subscription.names.len() + self.matched(subscription).map_or(0, BTreeSet::len)
+        });
+        let is_same = |known: &Arc<Subscription>| {
+            (request.topic_names.as_ref()).is_none_or(|names| *names == known.names)
+                && (request.topic_regex.as_ref()).is_none_or(|regex| *regex == known.regex)
+        };
+        match known.any(is_same) {
+            true => Ok(()),
+            false => check_room(sizes),
         }
-        hash.map_or(0, u64::cast_signed)
     }
 
     fn problem(&self, cluster: &dyn Cluster) -> Problem<'_> {
         let mut topics = Vec::new();
-        let mut positions = BTreeMap::new();
+        let mut positions = HashMap::new();
         for name in self.subscribed_topics() {
             if let Some(topic) = cluster.topic(name) {
                 positions.insert(name, topics.len());
@@ -166,4 +175,16 @@ impl ConsumerGroup {
             members: members.collect(),
         }
     }
+}
+
+/// Hashes ids and partition counts with FNV-1a, which is the same on every broker.
+fn hash_topics(topics: impl Iterator<Item = (TopicId, i32)>) -> i64 {
+    let mut hash = None;
+    for (id, count) in topics {
+        let hash = hash.get_or_insert(0xcbf2_9ce4_8422_2325_u64);
+        for byte in id.0.into_bytes().into_iter().chain(count.to_be_bytes()) {
+            *hash = (*hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+    hash.map_or(0, u64::cast_signed)
 }

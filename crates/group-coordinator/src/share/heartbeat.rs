@@ -72,6 +72,9 @@ pub(crate) fn heartbeat(
         group.remove(&id, RebalanceReason::Left, context);
         return Ok(reply);
     }
+    if let Some(topics) = &request.topic_names {
+        group.members.check_subscription(topics)?;
+    }
     if sent_epoch == 0 {
         // The loaded record may be uncommitted. Actions wait for its new copy.
         group.partitions.is_changed |= group.members.by_id.is_empty();

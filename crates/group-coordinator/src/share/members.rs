@@ -8,9 +8,11 @@ use std::sync::Arc;
 
 use super::assignor::{self, Pools};
 use crate::cluster::Cluster;
+use crate::consumer::Rejection;
 use crate::records::{
     Epoch, PartitionId, ShareCurrent, ShareDetails, ShareGroupKey, Target, by_topic,
 };
+use crate::subscriptions::{check_room, distinct};
 
 #[derive(Debug)]
 pub(crate) struct Members {
@@ -28,6 +30,12 @@ pub(crate) struct Member {
     pub(super) details: ShareDetails,
     pub(super) target: Target,
     pub(crate) current: ShareCurrent,
+}
+
+struct Subscription<'a> {
+    topics: &'a BTreeSet<String>,
+    /// Their positions in the order of the ids.
+    members: Vec<usize>,
 }
 
 impl Members {
@@ -86,12 +94,36 @@ impl Members {
 
     /// Returns the topics that any member subscribes to.
     pub(super) fn topics(&self) -> BTreeSet<&str> {
-        let mut seen = BTreeSet::new();
-        let all = self.by_id.values().map(|member| &member.details.topics);
-        let distinct = all.filter(|topics| seen.insert(Arc::as_ptr(topics)));
-        distinct
-            .flat_map(|topics| topics.iter().map(String::as_str))
-            .collect()
+        let subscriptions = self.subscriptions().into_iter();
+        distinct(subscriptions.flat_map(|each| each.topics.iter().map(String::as_str)))
+    }
+
+    /// Fails if no member has this subscription, and the group has no room for it.
+    pub(super) fn check_subscription(&self, topics: &BTreeSet<String>) -> Result<(), Rejection> {
+        let known = self.subscriptions();
+        match known.iter().any(|each| each.topics == topics) {
+            true => Ok(()),
+            false => check_room(known.iter().map(|each| each.topics.len())),
+        }
+    }
+
+    /// Members share equal subscriptions, so the address identifies one.
+    fn subscriptions(&self) -> Vec<Subscription<'_>> {
+        let mut all: Vec<Subscription<'_>> = Vec::new();
+        for (position, member) in self.by_id.values().enumerate() {
+            let topics = &*member.details.topics;
+            match all
+                .iter_mut()
+                .find(|each| std::ptr::eq(each.topics, topics))
+            {
+                Some(same) => same.members.push(position),
+                None => all.push(Subscription {
+                    topics,
+                    members: vec![position],
+                }),
+            }
+        }
+        all
     }
 
     /// Runs the assignor if the target is out of date.
@@ -104,15 +136,20 @@ impl Members {
         if self.target.epoch == self.epoch {
             return;
         }
+        let subscriptions = self.subscriptions();
         let mut pools = Pools::new();
         for (topic, indexes) in by_topic(partitions.iter().copied()) {
             let Some(name) = cluster.topic_name(topic) else {
                 continue;
             };
-            let members = self.by_id.values().enumerate();
-            let subscribers = members.filter(|(_, member)| member.details.topics.contains(name));
-            let pool = pools.entry(subscribers.map(|(at, _)| at).collect());
-            pool.or_default()
+            let including = subscriptions
+                .iter()
+                .filter(|each| each.topics.contains(name));
+            let mut subscribers = Vec::from_iter(including.flat_map(|each| &each.members).copied());
+            subscribers.sort_unstable();
+            pools
+                .entry(subscribers)
+                .or_default()
                 .extend(indexes.into_iter().map(|index| (topic, index)));
         }
         let previous: Vec<_> = self.by_id.values().map(|member| &member.target).collect();

@@ -332,3 +332,20 @@ fn offsets_expire_only_after_the_group_has_been_empty_for_the_retention() {
     h.run_for(2_000);
     assert!(h.shard.summaries().is_empty() && h.loaded().summaries().is_empty());
 }
+
+// W-13
+#[test]
+fn a_group_with_many_long_subscriptions_takes_no_further_one() {
+    let mut h = Harness::new().with_topic(4);
+    let join = |member: &str, own: u32| ConsumerHeartbeatRequest {
+        topic_names: Some((own..own + 50_000).map(|name| name.to_string()).collect()),
+        ..joining(member)
+    };
+    for own in 0..10 {
+        assert!(h.beat(join(&own.to_string(), own)).is_ok());
+    }
+    assert_eq!(h.beat(join("new", 10)), Err(GroupMaxSizeReached));
+    assert!(h.beat(join("same", 3)).is_ok());
+    assert!(h.beat(beat("0", -1)).is_ok());
+    assert!(h.beat(join("new", 10)).is_ok());
+}
