@@ -36,8 +36,6 @@ const LARGE_BYTES: usize = 2 << 20;
 /// The entries of a request need no share up to this size, which is about 16,000 partitions. So
 /// followers do not wait for the long lists of clients.
 const FREE_ENTRIES_BYTES: usize = 8 << 20;
-/// That number. A frame with fewer bytes cannot exceed it.
-pub(crate) const FREE_ENTRIES: usize = 16_000;
 
 /// A request whose response a client can delay for any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -40,7 +40,7 @@ const RESPONSE_BASE_BYTES: usize = 8 << 20;
 /// 100,000 topics with one each.
 const MAX_ENTRIES_BYTES: usize = 128 << 20;
 /// A request up to this size cannot reach the limits of its handler, so the check omits them.
-const HARMLESS_BYTES: usize = 8 << 10;
+pub const HARMLESS_BYTES: usize = 8 << 10;
 
 /// The memory with which `Bytes` shares a buffer, in bytes.
 const SHARING_BYTES: usize = 32;

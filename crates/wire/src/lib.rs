@@ -22,7 +22,7 @@ mod share_fetch_response;
 mod spliced_frame;
 
 pub use api::{Api, ServedApi, served, served_apis};
-pub use bounds::{check_body, entries_bytes, translate_request};
+pub use bounds::{HARMLESS_BYTES, check_body, entries_bytes, translate_request};
 pub use call::{correlation_id, decode_response, encode_request};
 pub use configs_response::ConfigsFrame;
 pub use error::{BodyFault, WireError};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use strandline_env::Clock;
-use strandline_wire::{Api, FrameLimit, frame_length, parse_header, served};
+use strandline_wire::{Api, FrameLimit, HARMLESS_BYTES, frame_length, parse_header, served};
 use tokio::sync::mpsc;
 
 use super::close_reason::CloseReason;
@@ -18,7 +18,7 @@ use crate::muting;
 use crate::network::Network;
 use crate::placement::{Place, Placement};
 use crate::proxy_protocol::{CERTAIN_BYTES, starts_header};
-use crate::request_memory::{FREE_BYTES, FREE_ENTRIES, LongPoll, Progress, Share};
+use crate::request_memory::{FREE_BYTES, LongPoll, Progress, Share};
 use crate::response::Outcome;
 use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service, Slot};
@@ -298,7 +298,7 @@ impl<S: Service> RequestReader<'_, S> {
             let bytes = if api == Api::Produce { weight } else { length };
             share = Some(self.network.memory.for_request(Some(api), bytes).await);
         }
-        let entries = match length > FREE_ENTRIES {
+        let entries = match length > HARMLESS_BYTES {
             true => self.network.memory.for_entries(&header, &body).await,
             false => None,
         };

@@ -379,6 +379,20 @@ fn a_request_may_list_a_large_cluster_but_no_more() {
     }
 }
 
+// W-12
+#[test]
+fn each_partition_of_a_commit_counts_the_id_of_its_group() {
+    let commit = |id_bytes: u16| {
+        let id = [&id_bytes.to_be_bytes()[..], &vec![b'g'; id_bytes.into()]].concat();
+        // The generation, an empty member id and the retention, and then one topic.
+        let topic = [&[0; 14][..], &[0, 0, 0, 1, 0, 1, b't']].concat();
+        let partitions = [20_000_u32.to_be_bytes().to_vec(), vec![0; 14 * 20_000]].concat();
+        fault(served(8).unwrap(), 2, &[id, topic, partitions].concat())
+    };
+    assert_eq!(commit(255), None);
+    assert!(matches!(commit(32_000), Some(BodyFault::Entries { .. })));
+}
+
 #[test]
 fn the_memory_limit_grows_with_the_body_up_to_a_maximum() {
     assert_eq!(limit(BASE_BYTES, 0), 1 << 20);

@@ -54,7 +54,7 @@ pub(super) struct Walker<'a> {
     response: usize,
     /// Bytes that the handler will need for the entries read so far.
     entries: usize,
-    /// The length of the last string, if no list has followed it yet.
+    /// The longest string so far in the current struct and those around it.
     name_bytes: usize,
     limits: Limits,
     /// The field that was read last.
@@ -102,6 +102,7 @@ impl<'a> Walker<'a> {
     }
 
     fn fields(&mut self, schema: &'static Struct) -> Result<(), BodyFault> {
+        let outer_name_bytes = self.name_bytes;
         for field in schema.fields {
             if field.is_in(self.version) {
                 self.check_field(field)?;
@@ -110,6 +111,7 @@ impl<'a> Walker<'a> {
         if self.is_flexible {
             self.tagged_fields(schema)?;
         }
+        self.name_bytes = outer_name_bytes;
         Ok(())
     }
 
@@ -144,7 +146,7 @@ impl<'a> Walker<'a> {
         if length > MAX_STRING_BYTES {
             return Err(BodyFault::StringLength(length));
         }
-        self.name_bytes = length;
+        self.name_bytes = self.name_bytes.max(length);
         let text = take_bytes(&mut self.rest, length)?;
         std::str::from_utf8(text)
             .map(drop)
@@ -173,13 +175,14 @@ impl<'a> Walker<'a> {
                 Element::Fixed(size) if response == 0 => size.saturating_mul(BYTES_PER_NUMBER_BYTE),
                 _ => ENTRY_BYTES,
             };
-            // Handlers copy or hash a topic's name for each of its partitions.
-            let each = each.saturating_add(std::mem::take(&mut self.name_bytes));
+            // Handlers copy or hash a topic's name or a group's id for each partition.
+            let each = each.saturating_add(self.name_bytes);
             self.charge_entries(count.saturating_mul(each), limits.entries)?;
         }
         if extent.is_fixed {
             return take_bytes(&mut self.rest, least).map(drop);
         }
+        let outer_name_bytes = self.name_bytes;
         for _ in 0..count {
             match element {
                 Element::Fixed(_) => {}
@@ -187,6 +190,7 @@ impl<'a> Walker<'a> {
                 Element::Struct(inner) => self.fields(inner)?,
             }
         }
+        self.name_bytes = outer_name_bytes;
         Ok(())
     }
 
