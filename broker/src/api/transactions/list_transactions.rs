@@ -18,6 +18,8 @@ use crate::error_codes::{self, Fenced};
 
 /// The default of the `regex` crate. A class such as `\w` is large, because ids need not be ASCII.
 const MAX_COMPILED_BYTES: usize = 10 << 20;
+/// Nothing interrupts the parser, which takes milliseconds for each class that ignores the case.
+const MAX_PATTERN_BYTES: usize = 1024;
 /// Limits the compiled size times the length of an id, because nothing interrupts a single match.
 const MAX_MATCH_COST: usize = 1 << 32;
 
@@ -69,6 +71,11 @@ pub(crate) async fn handle(
 
 /// Keeps the transactions whose whole id matches the pattern, or says why the pattern is rejected.
 fn matching(pattern: &str, all: Vec<ListedTransaction>) -> Result<Vec<ListedTransaction>, String> {
+    if pattern.len() > MAX_PATTERN_BYTES {
+        return Err(format!(
+            "the pattern is longer than {MAX_PATTERN_BYTES} bytes"
+        ));
+    }
     let mut time = SearchTime::start("the transactional ids");
     let longest_bytes = all.iter().map(|t| t.transactional_id.len()).max();
     let max_bytes = MAX_MATCH_COST / longest_bytes.unwrap_or(0).max(1);
@@ -117,5 +124,8 @@ mod tests {
         assert_eq!(count_matches(r"\w+", long()), Ok(1));
         let large = count_matches(EXPENSIVE, long()).unwrap_err();
         assert!(large.contains("size limit"), "{large}");
+
+        let classes = count_matches(&r"(?i)[\s\S]".repeat(1200), long()).unwrap_err();
+        assert!(classes.contains("longer than 1024 bytes"), "{classes}");
     }
 }
