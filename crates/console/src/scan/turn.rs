@@ -257,7 +257,7 @@ mod tests {
     // W-13
     #[test]
     fn a_turn_ends_with_its_steps_and_fails_only_if_one_record_needs_them_all() {
-        let results = turns("x", &[40_000, 40_000, 40_000, 200_000, 1]);
+        let results = turns("0x", &[20_000, 20_000, 20_000, 100_000, 1]);
         assert_eq!(results[..2], [Ok(vec![0, 1]), Ok(vec![2])]);
         assert!(
             results[2]
