@@ -21,6 +21,9 @@ use strandline_metadata::{
 use strandline_types::{BrokerId, VoterAddress};
 use tokio::net::TcpListener;
 
+/// A decision about a topic with this setting takes that many milliseconds.
+const DELAY: &str = "delay.ms";
+
 #[derive(Debug)]
 struct AnyConfig;
 
@@ -31,6 +34,9 @@ impl ConfigValidator for AnyConfig {
         overrides: &ConfigMap,
         _configs: &ConfigsImage,
     ) -> Result<ConfigMap, RequestError> {
+        if let Some(ms) = overrides.get(DELAY) {
+            std::thread::sleep(Duration::from_millis(ms.parse().unwrap()));
+        }
         Ok(overrides.clone())
     }
 
@@ -56,6 +62,7 @@ struct Cluster {
     /// processes, so the controller would otherwise fence the brokers.
     brokers: std::net::TcpListener,
     features: Vec<(String, i16)>,
+    session_timeout: Duration,
 }
 
 /// A running voter.
@@ -89,6 +96,7 @@ impl Cluster {
             reserved: BTreeMap::new(),
             brokers: std::net::TcpListener::bind("127.0.0.1:0").unwrap(),
             features: vec![(METADATA_VERSION.to_owned(), 4)],
+            session_timeout: Duration::from_secs(600),
         };
         for id in 1..=3 {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -142,7 +150,7 @@ impl Cluster {
             listener,
             secret: Some(ClusterSecret::new("secret")),
             encryption: None,
-            session_timeout: Duration::from_secs(600),
+            session_timeout: self.session_timeout,
             tasks: tasks.clone(),
             shutdown: shutdown.clone(),
         }
@@ -337,6 +345,47 @@ async fn a_starting_broker_raises_its_leader_epochs_once_the_quorum_returns() {
     };
     let at_startup = metadata.raise_leader_epochs_at_startup(BrokerId(1), epoch, 1);
     assert_eq!(tokio::join!(at_startup, outage).0, Ok(()));
+    for (_, node) in nodes {
+        node.stop().await;
+    }
+}
+
+// R-16, W-13
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_decision_that_outlasts_the_session_fences_no_broker() {
+    let mut cluster = Cluster::new();
+    cluster.session_timeout = Duration::from_secs(3);
+    let nodes = cluster.start_all().await;
+    let leader = nodes[&1].metadata.describe_quorum().await.leader.unwrap().0;
+    let id = if leader == 1 { 2 } else { 1 };
+    let metadata = &nodes[&id].metadata;
+    let epoch = cluster.try_register(metadata, id).await.unwrap();
+    let beat = async || metadata.heartbeat(BrokerId(id), epoch).await.unwrap();
+    let slow = NewTopic {
+        name: "slow".to_owned(),
+        num_partitions: 1,
+        replication_factor: 1,
+        configs: vec![(DELAY.to_owned(), Some("6000".to_owned()))],
+        ..NewTopic::default()
+    };
+    let request = CreateTopics {
+        topics: vec![slow],
+        ..CreateTopics::default()
+    };
+    let heartbeats = async {
+        while metadata.image().topics().is_empty() {
+            beat().await;
+        }
+    };
+    let (created, ()) = tokio::join!(metadata.create_topics(request), heartbeats);
+    let offset = metadata.image().offset();
+    created.unwrap();
+    // This waits for any fence that was queued, and would end it with a further entry.
+    beat().await;
+    assert_eq!(metadata.image().offset(), offset);
+    let image = metadata.image();
+    let topic = image.topics().by_name("slow").unwrap();
+    assert_eq!(topic.partition(0).unwrap().leader_epoch, 0);
     for (_, node) in nodes {
         node.stop().await;
     }

@@ -93,6 +93,8 @@ impl Quorum {
         let mut steady_since = since;
         loop {
             clock.tick(timeout.min(CHECK_INTERVAL)).await;
+            // Heartbeats wait for a long decision too, so that time must count as a gap.
+            drop(self.deciding.lock().await);
             if self.node.confirm_leadership(None).await.is_err() {
                 continue;
             }

@@ -188,8 +188,8 @@ impl Sessions {
         latest.unwrap_or(began).max(began)
     }
 
-    /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
-    /// could not receive heartbeats.
+    /// Postpones a broker's session timeout if the controller itself was frozen, cut off or busy,
+    /// and so could not receive or answer heartbeats.
     ///
     /// `gap` is the time between two confirmations of the controller's leadership. After the first
     /// long gap, the broker gets a whole session, because its connection needs time to recover. Of
