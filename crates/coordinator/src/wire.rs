@@ -137,12 +137,16 @@ impl<'a> Reader<'a> {
 
     /// Reads a nullable string.
     pub fn nullable_string(&mut self, field: &'static str) -> Result<Option<String>, RecordError> {
+        Ok(self.nullable_str(field)?.map(str::to_owned))
+    }
+
+    /// Reads a nullable string without copying it.
+    pub fn nullable_str(&mut self, field: &'static str) -> Result<Option<&'a str>, RecordError> {
         let Some(len) = self.len(field, true)? else {
             return Ok(None);
         };
         let text = std::str::from_utf8(self.take(field, len)?);
-        text.map(|text| Some(text.to_owned()))
-            .map_err(|_| RecordError::Utf8(field))
+        text.map(Some).map_err(|_| RecordError::Utf8(field))
     }
 
     /// Reads a string.

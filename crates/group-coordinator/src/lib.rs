@@ -30,7 +30,7 @@ mod share;
 mod share_requests;
 mod staged;
 mod subscription;
-mod subscriptions;
+mod subscription_limit;
 mod timers;
 mod writer;
 

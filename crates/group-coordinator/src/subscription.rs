@@ -115,9 +115,22 @@ impl ConsumerSubscription {
 
 /// Returns the subscribed topics, or `None` if `metadata` is not a consumer subscription.
 pub fn subscribed_topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
+    Some(
+        topic_names(metadata)?
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+    )
+}
+
+/// Like [`subscribed_topics`], but the names are neither copied nor sorted.
+pub(crate) fn topic_names(metadata: &[u8]) -> Option<Vec<&str>> {
     let mut reader = Reader::new(metadata);
     read_version(&mut reader)?;
-    read_topics(&mut reader).ok()
+    let count = reader.array_len("topics").ok()?;
+    (0..count)
+        .map(|_| reader.nullable_str("topic").ok()?)
+        .collect()
 }
 
 /// Reads the version, with which both messages start.

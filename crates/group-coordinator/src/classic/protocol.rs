@@ -3,14 +3,15 @@
 //! Rules: G-1, G-7, G-33, G-59.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 
 use super::group::ClassicGroup;
 use super::member::Member;
 use crate::query::GroupState;
-use crate::subscription::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
+use crate::subscription::{CONSUMER_PROTOCOL_TYPE, topic_names};
+use crate::subscription_limit::distinct;
 
 impl ClassicGroup {
     /// Returns true if the protocol type matches and at least one of `protocols` is supported by
@@ -69,13 +70,13 @@ impl ClassicGroup {
         if !self.is_consumer() {
             return None;
         }
-        let mut topics = BTreeSet::new();
+        let mut topics = HashSet::new();
         for member in self.members.values() {
-            topics.append(&mut subscribed_topics(
-                &member.metadata(self.protocol_name.as_deref()?),
-            )?);
+            let protocol = self.protocol_name.as_deref()?;
+            let (_, metadata) = member.protocols.iter().find(|(name, _)| name == protocol)?;
+            topics.extend(topic_names(metadata)?);
         }
-        Some(topics)
+        Some(topics.into_iter().map(str::to_owned).collect())
     }
 
     /// Returns the topics that the current generation subscribes to, if they are known.
@@ -91,8 +92,13 @@ impl ClassicGroup {
             return Cow::Borrowed(topics);
         }
         let members = self.members.values().filter(|_| self.is_consumer());
-        let lists = members.filter_map(|member| subscribed_topics(&member.protocols.first()?.1));
-        Cow::Owned(lists.flatten().collect())
+        let lists = members.filter_map(|member| topic_names(&member.protocols.first()?.1));
+        Cow::Owned(
+            distinct(lists.flatten())
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+        )
     }
 
     /// Returns true if the group subscribes to `topic`. A consumer group with unknown subscriptions

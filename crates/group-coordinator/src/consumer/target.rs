@@ -17,7 +17,7 @@ use crate::consumer::assignor::problem::{Problem, Subscriber};
 use crate::context::Context;
 use crate::rebalances::{Cause, RebalanceReason};
 use crate::records::{ConsumerKey, Details, Epoch, Subscription};
-use crate::subscriptions::{check_room, distinct};
+use crate::subscription_limit::{check_room, distinct};
 
 impl ConsumerGroup {
     /// Stores what a member has said, and bumps the group epoch if that can change the target.

@@ -24,7 +24,7 @@ use crate::offsets::resolver::OffsetResolver;
 use crate::records::{CommittedOffset, PartitionCount, Value};
 use crate::request::Request;
 use crate::staged::Change;
-use crate::subscription::subscribed_topics;
+use crate::subscription::topic_names;
 use crate::timers::TimerKey;
 
 /// The pause before the next attempt to store the remaining records.
@@ -96,7 +96,7 @@ impl Growth {
 
     /// Returns true if the request may make its group use a topic that has no count.
     pub(crate) fn has_new_topic(&self, request: &Request, cluster: &dyn Cluster) -> bool {
-        let is_new = |name: &String| {
+        let is_new = |name: &str| {
             let topic = cluster.topic(name);
             topic.is_some_and(|(id, _)| !self.counts.contains_key(&id))
         };
@@ -107,13 +107,13 @@ impl Growth {
             }
             Request::Join(join) => {
                 let lists = join.protocols.iter();
-                let lists = lists.filter_map(|(_, metadata)| subscribed_topics(metadata));
-                lists.flatten().any(|name| is_new(&name))
+                let lists = lists.filter_map(|(_, metadata)| topic_names(metadata));
+                lists.flatten().any(is_new)
             }
             Request::ConsumerHeartbeat(heartbeat) => {
                 let matched = heartbeat.matched.iter().map(|matched| &matched.topics);
                 let lists = heartbeat.topic_names.iter().chain(matched);
-                lists.flatten().any(is_new)
+                lists.flatten().any(|name| is_new(name))
             }
             _ => false,
         }

@@ -12,7 +12,7 @@ use crate::consumer::Rejection;
 use crate::records::{
     Epoch, PartitionId, ShareCurrent, ShareDetails, ShareGroupKey, Target, by_topic,
 };
-use crate::subscriptions::{check_room, distinct};
+use crate::subscription_limit::{check_room, distinct};
 
 #[derive(Debug)]
 pub(crate) struct Members {
