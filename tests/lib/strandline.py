@@ -145,6 +145,7 @@ class Strandline(Broker):
         """Returns the WARN, ERROR and panic lines that match no allowed pattern."""
         torn = TORN_BY_A_KILL if self.was_killed else ()
         patterns = [re.compile(each) for each in (*EXPECTED_LINES, *torn, *allow)]
+        assert not any(each.search("") for each in patterns), "an expected line matches every line, even a panic"
         lines = (ANSI.sub("", line) for line in self.log_path.read_text(errors="replace").splitlines())
         return [line for line in lines if COMPLAINT.search(line) and not any(each.search(line) for each in patterns)]
 

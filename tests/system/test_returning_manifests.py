@@ -79,7 +79,6 @@ def test_the_later_records_stay_readable(operate, how):
     succeeded(site.command_on(1, "verify", site.nodes[1].settings["strandline.store.url"]))
 
 
-@pytest.mark.expected_lines("")
 def test_restored_manifests_repair_a_compacted_topic(operate):
     """The later leader's chain lists objects that the lost manifests had replaced."""
     site = operate(1, SETTINGS).start()

@@ -5,7 +5,7 @@
 //! model's records, from any tier.
 //!
 //! The tests call the API handlers without sockets and control the clock. Set `PROPTEST_CASES` to
-//! run more histories and `PROPTEST_RNG_SEED` to run different ones. A failure prints its seed and
+//! run more histories and `PROPTEST_RNG_SEED` to repeat a run. A failure prints its seed and
 //! the shortest failing history found.
 //!
 //! Rules: P-50 … P-57, P-70, F-4, F-10, F-20, F-30 … F-34, O-2, O-5, O-9, T-3, T-11, T-33, T-50,
@@ -98,7 +98,7 @@ fn run_histories<A: Debug, B: Debug>(
         config.max_shrink_iters = 400;
     }
     let seed = match config.rng_seed {
-        RngSeed::Random => default_seed,
+        RngSeed::Random => strandline_env::random(),
         RngSeed::Fixed(given) => given.wrapping_add(default_seed),
     };
     config.rng_seed = RngSeed::Fixed(seed);

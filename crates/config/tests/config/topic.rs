@@ -491,15 +491,14 @@ proptest! {
     #[test]
     fn described_topic_settings_can_be_written_back(file in some_file(), overrides in some_overrides()) {
         let broker = broker(&file);
-        let Ok(before) = TopicConfig::resolve(&overrides, &broker, TopicKind::User) else {
-            return Ok(());
-        };
+        let before = TopicConfig::resolve(&overrides, &broker, TopicKind::User);
+        prop_assume!(before.is_ok());
         let all = describe_topic(&overrides, &broker, TopicKind::User, None);
         let written: Overrides =
             all.into_iter().map(|entry| (entry.name.into(), entry.value.unwrap())).collect();
         let after =
             TopicConfig::resolve_change(Some(&overrides), &written, &broker, TopicKind::User);
-        prop_assert_eq!(after, Ok(before));
+        prop_assert_eq!(after, before);
     }
 }
 

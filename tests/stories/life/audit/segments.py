@@ -1,6 +1,7 @@
 """Reads the segment files of a node, to learn what a power cut has left of them."""
 
 import contextlib
+import itertools
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -49,9 +50,8 @@ def writes_in(segments: Segments, places: Iterable[Place]) -> set[int]:
     names, found = set(map(str, places)), set[int]()
     for path, batches in segments.items():
         # An earlier action may have damaged a batch. The later ones then prove nothing.
-        with contextlib.suppress(Exception):
-            for batch in reading.batches(b"".join(batches)) if path.parent.name in names else ():
-                found.update(content.number for content in batch.records.values())
+        for batch in itertools.takewhile(reading.is_intact, batches if path.parent.name in names else ()):
+            found.update(content.number for content in reading.decode(batch).records.values())
     return found
 
 

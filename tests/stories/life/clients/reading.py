@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from crc32c import crc32c
 from kafka.record.default_records import DefaultRecordBatch
 
 import logfile
@@ -16,6 +17,7 @@ from life.oracle.facts import Content, Place, View
 
 ABORT_KEY = bytes(4)
 CACHED_BYTES = 4096
+CRC_AT, ATTRIBUTES_AT = 17, 21
 
 
 class Batch(NamedTuple):
@@ -31,6 +33,11 @@ def split(data: bytes | None) -> Iterator[bytes]:
     for _ in logfile.batches_in(data := data or b""):
         start, at = at, at + 12 + logfile.HEADER.unpack_from(data, at)[1]
         yield data[start:at]
+
+
+def is_intact(data: bytes) -> bool:
+    """The checksum covers the bytes from the attributes on."""
+    return crc32c(data[ATTRIBUTES_AT:]) == int.from_bytes(data[CRC_AT:ATTRIBUTES_AT])
 
 
 def decode(data: bytes) -> Batch:
