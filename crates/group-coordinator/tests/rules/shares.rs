@@ -103,13 +103,13 @@ fn a_full_group_has_room_after_a_session_timeout() {
 #[test]
 fn a_group_with_many_long_subscriptions_takes_no_further_one() {
     let mut w = World::new(1);
-    let names = Vec::from_iter((0..25_100).map(|number| number.to_string()));
+    let names = Vec::from_iter((0..20_100).map(|number| number.to_string()));
     let names = Vec::from_iter(names.iter().map(String::as_str));
-    let mut join = |member: &str, own: usize| w.beat(beat(member, 0, &names[own..own + 25_000]));
-    for own in 0..20 {
+    let mut join = |member: &str, own: usize| w.beat(beat(member, 0, &names[own..own + 20_000]));
+    for own in 0..25 {
         assert!(join(&own.to_string(), own).is_ok());
     }
-    assert_eq!(join("new", 20), Err(GroupMaxSizeReached));
+    assert_eq!(join("new", 25), Err(GroupMaxSizeReached));
     assert!(join("same", 3).is_ok());
 }
 
