@@ -18,6 +18,7 @@ use strandline_node::call::{Refusal, unavailable};
 use strandline_replay::Replay;
 use strandline_types::{BrokerId, TopicPartition};
 use strandline_zones::{Parcels, Zones};
+use tokio::sync::Semaphore;
 
 use crate::clients::ClientRegistry;
 use crate::cluster::balancer::Balancer;
@@ -104,6 +105,8 @@ pub(crate) struct Broker {
     /// Pool for decompression.
     pub(crate) cpu: Pool,
     pub(crate) long_requests: LongRequests,
+    /// The expressions of groups use only one thread of `cpu`, which Produce requests also need.
+    pub(crate) regex_turn: Arc<Semaphore>,
     /// The tables, once tiering has started.
     pub(crate) tables: OnceLock<Tables>,
 }

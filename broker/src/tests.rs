@@ -1,3 +1,5 @@
 //! Tests of a whole broker in one process.
 
+mod calls;
 mod model;
+mod simulation;

@@ -105,7 +105,7 @@ impl Directory {
     pub(crate) async fn adopt_reading(self: &Arc<Self>, reading: Reading) -> Result<(), OpenError> {
         if self.reading() != reading {
             let directory = Arc::clone(self);
-            let stored = tokio::task::spawn_blocking(move || directory.store_reading(reading));
+            let stored = strandline_env::spawn_blocking(move || directory.store_reading(reading));
             stored.await.map_err(OpenError::raft)??;
         }
         match reading {

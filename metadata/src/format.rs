@@ -3,11 +3,11 @@
 //! **Crash safety**: the file is replaced atomically. The node deletes it after the controller has
 //! decided on the credentials, so that a restart cannot restore a deleted user.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::{self, File};
+use std::io;
 use std::path::Path;
 
+use strandline_env::files::{self, Readers};
 use strandline_types::BrokerId;
 
 use crate::controller::scram;
@@ -37,21 +37,7 @@ pub fn format(
     let records = credentials.iter().cloned().map(Record::UserScramCredential);
     let bytes = encode_records(&records.collect::<Vec<_>>());
     let path = dir.join(FILE);
-    let tmp = dir.join("bootstrap.records.tmp");
-    let write = || {
-        let mut options = OpenOptions::new();
-        let mut file = options
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&tmp)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(&tmp, &path)?;
-        File::open(dir)?.sync_all()
-    };
-    write().map_err(OpenError::io("write", &path))
+    files::replace(&path, &bytes, Readers::Owner).map_err(OpenError::io("write", &path))
 }
 
 /// Returns the credentials that [`format()`] stored, or `None` if there is no such file.

@@ -92,7 +92,7 @@ impl Metadata {
             let _ = directory.make_private();
             directory.with_reading(refuses_older_cluster)
         };
-        let directory = tokio::task::spawn_blocking(open)
+        let directory = strandline_env::spawn_blocking(open)
             .await
             .map_err(OpenError::raft)??;
         let directory = Arc::new(directory);
@@ -115,7 +115,8 @@ impl Metadata {
         };
         // The start may have created folders.
         let opened = Arc::clone(&directory);
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || opened.make_private()).await {
+        if let Ok(Err(error)) = strandline_env::spawn_blocking(move || opened.make_private()).await
+        {
             tracing::warn!(%error, dir = %directory.path().display(), "other users may read the passwords in the metadata directory: give it to this node's user");
         }
         let eraser = Eraser::start(

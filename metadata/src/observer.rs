@@ -77,7 +77,7 @@ impl Observer {
         }
         let own = directory.node_id();
         let directory = Arc::clone(directory);
-        let opened = tokio::task::spawn_blocking(move || {
+        let opened = strandline_env::spawn_blocking(move || {
             directory.join(cluster_id.clone())?;
             match ImageStore::open(directory.path(), &cluster_id) {
                 Err(error @ OpenError::Corrupt { .. }) => {

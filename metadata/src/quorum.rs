@@ -259,7 +259,7 @@ impl Quorum {
             let validator = Arc::clone(&quorum.validator);
             // A client's request can list thousands of topics, and heartbeats need the async workers.
             let decide = move || floor::gate(&image, request.decide(&image, &*validator));
-            let decision = tokio::task::spawn_blocking(decide).await;
+            let decision = strandline_env::spawn_blocking(decide).await;
             let decision =
                 decision.map_err(|error| RequestError::Unavailable(error.to_string()))?;
             let result = match decision {

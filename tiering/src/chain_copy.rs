@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use strandline_env::files::{Draft, Readers};
 use strandline_types::Offset;
 
 use crate::error::TieringError;
@@ -281,15 +282,14 @@ pub(crate) fn write_object(folder: &Path, entry: &SegmentEntry, bytes: &[u8]) ->
 }
 
 fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let draft = folder.join("draft");
     fs::create_dir_all(folder)?;
-    fs::write(&draft, bytes)?;
-    fs::rename(draft, folder.join(name))
+    let draft = Draft::write(folder.join("draft"), bytes, Readers::All)?;
+    draft.rename_to(&folder.join(name)).map(drop)
 }
 
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, TieringError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = strandline_env::spawn_blocking(work).await;
     Ok(done.map_err(|_| TieringError::Cancelled)??)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
+use strandline_env::thread_cpu_time;
 
 /// A usual expression needs about a tenth of this for a million names.
 const MAX_CPU_TIME: Duration = Duration::from_secs(2);
@@ -26,7 +26,7 @@ impl SearchTime {
     pub(super) fn start(subject: &'static str) -> Self {
         Self {
             subject,
-            deadline: cpu_time() + MAX_CPU_TIME,
+            deadline: thread_cpu_time() + MAX_CPU_TIME,
             unchecked_bytes: 0,
         }
     }
@@ -38,13 +38,8 @@ impl SearchTime {
             return Ok(());
         }
         self.unchecked_bytes = 0;
-        (cpu_time() <= self.deadline)
+        (thread_cpu_time() <= self.deadline)
             .then_some(())
             .ok_or(TooSlow(self.subject))
     }
-}
-
-/// Unlike the elapsed time, the thread's CPU time does not depend on the load of the machine.
-fn cpu_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }

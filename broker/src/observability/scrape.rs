@@ -110,7 +110,7 @@ impl Scraper {
         }
         let mut window = Arc::clone(&self.window).lock_owned().await;
         // A page with many partitions takes too long for an async worker, and a disk may hang.
-        let text = tokio::task::spawn_blocking(move || {
+        let text = strandline_env::spawn_blocking(move || {
             self.page(node.as_deref(), groups, skip, &mut window)
         });
         let text = text.await.map_err(|_| fmt::Error)??.finish();

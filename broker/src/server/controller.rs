@@ -21,29 +21,36 @@ use crate::server::floor::OpenedNode;
 use crate::server::formation::Gate;
 use crate::server::joining_access;
 use crate::server::metadata::{TaskContext, open_metadata};
-use crate::server::security::{flush_audit, open_security};
+use crate::server::security::{NodeSecurity, flush_audit, open_security};
 use crate::server::stop::begin_stop;
 
-/// The resources needed to run a controller-only node.
-pub(super) struct ControllerNode {
+/// The resources needed to start a controller-only node.
+pub(super) struct ControllerParts {
     pub(super) config: BrokerConfig,
     pub(super) socket: Option<TcpListener>,
     pub(super) tls: Arc<TlsContexts>,
-    /// The state of the HTTP listener, and its URL.
-    pub(super) http: (HttpState, String),
+    pub(super) http: HttpState,
+    /// The URL of the HTTP listener.
+    pub(super) http_address: String,
     pub(super) clock: Clock,
     pub(super) tasks: Tasks,
     pub(super) shutdown: Shutdown,
 }
 
-impl ControllerNode {
-    /// Runs until `stop` completes or a fatal error occurs.
-    pub(super) async fn run(
-        self,
-        registry: &MetricsRegistry,
-        stop: impl Future<Output = ()>,
-    ) -> Result<(), ServerError> {
-        let mut stop = std::pin::pin!(stop);
+/// A controller-only node that has started.
+pub(crate) struct Controller {
+    metadata: Metadata,
+    live: Arc<LiveConfig>,
+    security: NodeSecurity,
+    node: Arc<Node>,
+    http: HttpState,
+    clock: Clock,
+    tasks: Tasks,
+    shutdown: Shutdown,
+}
+
+impl ControllerParts {
+    pub(super) async fn start(self, registry: &MetricsRegistry) -> Result<Controller, ServerError> {
         let address = self.config.controller_listener.clone();
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
@@ -56,28 +63,17 @@ impl ControllerNode {
             &self.tasks,
             &self.shutdown,
         )?;
-        self.http.0.set_audit(&security.authorization.audit);
+        self.http.set_audit(&security.authorization.audit);
         let gate = Gate::new(live.get(), &self.clock);
         let context = TaskContext {
             clock: &self.clock,
             tasks: &self.tasks,
             shutdown: &self.shutdown,
         };
-        let health = &self.http.0.health;
-        let opened = async {
-            let metadata =
-                open_metadata(&live, self.socket, &security, &gate, health, context).await?;
-            let node = OpenedNode::new(&live, &metadata, health, &self.clock);
-            node.await_floor_as_controller().await?;
-            Ok::<_, ServerError>(metadata)
-        };
-        let metadata = tokio::select! {
-            opened = opened => opened?,
-            () = &mut stop => {
-                tracing::info!("stopped during startup");
-                return Ok(());
-            }
-        };
+        let health = &self.http.health;
+        let metadata = open_metadata(&live, self.socket, &security, &gate, health, context).await?;
+        let opened = OpenedNode::new(&live, &metadata, health, &self.clock);
+        opened.await_floor_as_controller().await?;
         joining_access::warn_of_open_controller(&metadata.image(), &live.get());
         leader_balance::start(
             &metadata,
@@ -87,7 +83,7 @@ impl ControllerNode {
             &self.shutdown,
         );
         follow_settings(&metadata, &live, &self.tasks, &self.shutdown);
-        let (http, http_shown) = self.http;
+        let http_shown = self.http_address;
         let listens = address.map_or_else(String::new, |address| address.to_string());
         let cluster = metadata.cluster_id().to_owned();
         tracing::info!(cluster, controller = listens, http = http_shown, data = %data.display(), "ready");
@@ -103,13 +99,37 @@ impl ControllerNode {
             None,
             Links::start(&live.get(), &metadata, &security.tls, None, &self.clock),
         );
-        http.set_node(&node);
+        self.http.set_node(&node);
+        Ok(Controller {
+            metadata,
+            live,
+            security,
+            node,
+            http: self.http,
+            clock: self.clock,
+            tasks: self.tasks,
+            shutdown: self.shutdown,
+        })
+    }
+}
+
+impl Controller {
+    /// Runs until `stop` completes or a fatal error occurs.
+    pub(super) async fn run(self, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+        let Self {
+            metadata,
+            live,
+            security,
+            node,
+            http,
+            ..
+        } = &self;
         let become_ready = async {
-            http.health.catch_up(&node, &self.clock).await;
+            http.health.catch_up(node, &self.clock).await;
             std::future::pending().await
         };
         let failure = tokio::select! {
-            () = &mut stop => None,
+            () = stop => None,
             never = become_ready => never,
             why = metadata.stopped() => Some(ServerError::MetadataLost(why)),
             panic = self.tasks.panicked() => Some(ServerError::Panicked(panic)),
@@ -117,7 +137,7 @@ impl ControllerNode {
         tracing::info!("stopping");
         begin_stop(
             &http.health,
-            &node,
+            node,
             &live.get(),
             failure.is_none(),
             &self.clock,

@@ -15,7 +15,7 @@ pub(super) async fn log<T>(config: &BrokerConfig, clock: &Clock) -> T {
         loop {
             clock.sleep(timeout / 4).await;
             let path = dir.clone();
-            let probe = tokio::task::spawn_blocking(move || DiskWatch::probe_at(&path));
+            let probe = strandline_env::spawn_blocking(move || DiskWatch::probe_at(&path));
             if clock.timeout(timeout, probe).await.is_err() {
                 return tracing::error!(dir = %dir.display(), "the disk hangs: this broker can neither start nor stop until it responds; check the disk");
             }

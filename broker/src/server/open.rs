@@ -18,7 +18,7 @@ use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, size_or_zero};
 use strandline_zones::Zones;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use crate::broker::Broker;
 use crate::clients::ClientRegistry;
@@ -191,6 +191,7 @@ pub(crate) async fn open(
         io: host.io,
         tasks: host.tasks,
         cpu: pool("cpu", Parallelism::get().cpu_threads, 0)?,
+        regex_turn: Arc::new(Semaphore::new(1)),
         long_requests: LongRequests {
             admin: pool("admin", Parallelism::get().request_threads, 0)?,
             large: pool("large", Parallelism::get().request_threads, 0)?,

@@ -78,6 +78,6 @@ pub(super) async fn flush_audit(audit: &AuditLog) {
     if audit.is_enabled() {
         let audit = audit.clone();
         // This fails only while the runtime shuts down.
-        drop(tokio::task::spawn_blocking(move || audit.flush()).await);
+        drop(strandline_env::spawn_blocking(move || audit.flush()).await);
     }
 }

@@ -12,7 +12,7 @@ use crate::server::error::ServerError;
 use crate::server::open::Setup;
 use crate::server::replay::open_source;
 
-pub(super) enum Start {
+pub(crate) enum Start {
     Plain,
     /// Rebuilds this cluster, or the one of an unfinished rebuild.
     Rebuild(Option<String>),
@@ -52,7 +52,7 @@ async fn rebuild(
         "the voters have lost their metadata: rebuilding the cluster from the bucket (strandline.instance.disks.enable)"
     );
     let rebuilt =
-        tokio::task::spawn_blocking(|| strandline_commands::rebuild_at_start(config, cluster));
+        strandline_env::spawn_blocking(|| strandline_commands::rebuild_at_start(config, cluster));
     match rebuilt.await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(NotRebuilt::OlderCluster)) => Err(ServerError::OlderCluster),

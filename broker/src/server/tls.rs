@@ -38,7 +38,7 @@ pub(super) fn open_tls(
                 // A controller-only node has no I/O pool.
                 let all = Arc::clone(&all);
                 let config = Arc::clone(&config);
-                drop(tokio::task::spawn_blocking(move || all.reload(&config)).await);
+                drop(strandline_env::spawn_blocking(move || all.reload(&config)).await);
             }
         }
     });

@@ -94,7 +94,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
             let file = file.clone();
             let mut buffers = self.next_buffers();
             let read = move || read_exact(&file, at, &mut buffers).map(|()| buffers);
-            for buffer in tokio::task::spawn_blocking(read).await?? {
+            for buffer in strandline_env::spawn_blocking(read).await?? {
                 at += self.size as u64;
                 if !self.next(buffer.freeze()) {
                     return Ok(());

@@ -48,7 +48,7 @@ impl FileRange {
                 return Ok(None);
             }
             let read = move || io::Result::Ok(Some((reader.next_pieces()?, reader)));
-            tokio::task::spawn_blocking(read).await?
+            strandline_env::spawn_blocking(read).await?
         });
         let pieces = reads.map_ok(|pieces| stream::iter(pieces).map(Ok));
         pieces.try_flatten().boxed()

@@ -174,7 +174,7 @@ impl Bucket {
         self.retrying(op, key, self.retry.list, || async move {
             let root = PathBuf::from(root);
             let key = key.trim_matches('/').to_owned();
-            let done = tokio::task::spawn_blocking(move || work(root, key)).await?;
+            let done = strandline_env::spawn_blocking(move || work(root, key)).await?;
             Ok((done.map_err(failure)?, 0))
         })
         .await

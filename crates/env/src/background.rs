@@ -17,6 +17,7 @@ use crate::batch_policy;
 use crate::clock::system_instant;
 use crate::parallelism::Parallelism;
 use crate::pools::lower_priority;
+use crate::simulation;
 use crate::tasks::{Task, run_on, spawn};
 
 /// With this nice value, a thread still gets a quarter of a processor next to a busy thread.
@@ -120,7 +121,7 @@ impl Background {
     }
 
     fn handle(&self) -> Option<&Handle> {
-        let threads = self.0.as_ref()?;
+        let threads = self.0.as_ref().filter(|_| !simulation::is_active())?;
         let runtime = threads.runtime.get_or_init(|| threads.start());
         runtime.as_ref().map(Runtime::handle)
     }

@@ -271,6 +271,16 @@ impl ManualClock {
     }
 }
 
+/// Returns the CPU time of the calling thread. Unlike the elapsed time, it does not depend on the load of
+/// the machine. In a simulation, work takes no time.
+pub fn thread_cpu_time() -> Duration {
+    if crate::simulation::is_active() {
+        return Duration::ZERO;
+    }
+    let used = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    Duration::try_from(used).unwrap_or_default()
+}
+
 /// Returns tokio's monotonic time, which equals the system's unless a test has paused it.
 #[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 pub(crate) fn system_instant() -> Instant {

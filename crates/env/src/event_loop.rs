@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::clock::system_instant;
+use crate::simulation;
 use crate::tasks::run_on;
 use jobs::Jobs;
 use occupancy::Occupancy;
@@ -92,6 +93,9 @@ impl EventLoop {
     }
 
     fn shared(&self) -> Option<&Shared> {
+        if simulation::is_active() {
+            return None;
+        }
         let started = self.started.get_or_init(|| {
             Shared::start()
                 .inspect_err(|error| {

@@ -10,9 +10,11 @@
 
 mod background;
 mod batch_policy;
+mod blocking;
 mod buffers;
 mod clock;
 mod event_loop;
+pub mod files;
 pub mod freed_memory;
 mod http_client;
 pub mod huge_pages;
@@ -24,12 +26,15 @@ mod pools;
 mod random;
 mod retry;
 mod shutdown;
+pub mod simulation;
 mod tasks;
 pub mod text;
+mod worker;
 
 pub use background::{Background, yield_on_any_thread, yield_processor};
+pub use blocking::{in_parallel, read_file, spawn_blocking};
 pub use buffers::{Buffer, BufferPool};
-pub use clock::{Clock, ManualClock, TimedOut};
+pub use clock::{Clock, ManualClock, TimedOut, thread_cpu_time};
 pub use event_loop::{EventLoop, ShortJob};
 pub use http_client::{Redirects, USER_AGENT, http_client, http_error_text};
 pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes};
@@ -39,3 +44,4 @@ pub use random::{random, random_uuid};
 pub use retry::{Backoff, BackoffOptions};
 pub use shutdown::Shutdown;
 pub use tasks::{Task, TaskPanic, Tasks, spawn};
+pub use worker::{Next, Wakeup, Worker, wait_for_worker};

@@ -21,6 +21,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::clock::Clock;
 use crate::panic::message;
+use crate::{simulation, spawn_blocking};
 
 /// The threads count as stuck if all are busy, and none has started a job for this long.
 const STUCK_AFTER: Duration = Duration::from_millis(10);
@@ -122,8 +123,11 @@ impl Pool {
             shared,
             threads: Mutex::new(Vec::new()),
         }));
-        for _ in 0..threads {
-            pool.0.add_thread()?;
+        if simulation::is_active() {
+            pool.0.room.add_permits(threads);
+            pool.0.shared.queue.lock().idle = threads;
+        } else {
+            (0..threads).try_for_each(|_| pool.0.add_thread())?;
         }
         Ok(pool)
     }
@@ -181,7 +185,10 @@ impl Pool {
             .ok()
             .and_then(|permit| self.0.shared.push(job, permit))
             .ok_or(PoolError::Stopped(self.0.name))?;
-        if is_stuck && let Err(error) = self.0.add_thread() {
+        if simulation::is_active() {
+            let shared = Arc::clone(&self.0.shared);
+            spawn_blocking(move || shared.run_queued());
+        } else if is_stuck && let Err(error) = self.0.add_thread() {
             tracing::debug!(pool = self.0.name, %error, "cannot add a thread");
         }
         Ok(())
@@ -191,6 +198,7 @@ impl Pool {
     /// blocks, so do not call it on an async worker or on a thread of the pool.
     pub fn stop(&self) {
         self.0.close();
+        while simulation::is_active() && self.0.shared.run_queued() {}
         let threads = std::mem::take(&mut *self.0.threads.lock());
         for thread in threads {
             // The thread cannot panic, because jobs catch their panics.
@@ -288,6 +296,12 @@ impl Shared {
         drop(queue);
         self.changed.notify_one();
         Some(is_stuck)
+    }
+
+    /// Runs the first job in a simulation. Returns `false` if there is none.
+    fn run_queued(&self) -> bool {
+        let first = self.queue.lock().jobs.pop_front();
+        first.map(|(job, _permit)| job()).is_some()
     }
 
     fn work(&self) {

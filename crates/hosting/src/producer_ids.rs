@@ -86,7 +86,7 @@ impl ProducerIds {
             }
             let dirs = Arc::clone(&self.log_dirs);
             let known = metadata.image().producer_ids().next_producer_id();
-            let seen = tokio::task::spawn_blocking(move || dirs.next_producer_id(known));
+            let seen = strandline_env::spawn_blocking(move || dirs.next_producer_id(known));
             let seen = seen.await.map_err(|_| stopping())?;
             let seen = seen.max(self.lowest.load(Ordering::Relaxed));
             let block = metadata
@@ -100,7 +100,7 @@ impl ProducerIds {
     /// Records in every online directory that the ids below `next` are allocated.
     async fn save(&self, next: i64) {
         let saves = join_all(self.log_dirs.online().cloned().map(|dir| {
-            tokio::task::spawn_blocking(move || {
+            strandline_env::spawn_blocking(move || {
                 if let Err(error) = dir.note_next_producer_id(next) {
                     tracing::warn!(dir = %dir.path().display(), %error, "cannot save the producer ids in use");
                 }

@@ -220,11 +220,6 @@ impl LogCleaner {
         status
     }
 
-    /// Waits for `time`, or until [`LogCleaner::stop`] or [`LogCleaner::set_options`].
-    pub fn wait(&self, time: Duration) {
-        self.throttle.wait(time);
-    }
-
     /// Stops all running rounds as soon as it is safe.
     pub fn stop(&self) {
         self.throttle.stop();

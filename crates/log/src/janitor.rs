@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::time::Instant;
 
-use parking_lot::{Condvar, Mutex};
-use strandline_env::Clock;
+use parking_lot::Mutex;
+use strandline_env::{Clock, Next, Wakeup};
 use strandline_types::millis_or_zero;
 
 use crate::dir_log::{DirLog, Flush};
@@ -29,7 +29,7 @@ pub(crate) enum Task {
 pub(crate) struct Janitor {
     clock: Clock,
     inner: Mutex<TaskQueue>,
-    ready: Condvar,
+    pub(crate) ready: Wakeup,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Janitor {
         Self {
             clock,
             inner: Mutex::default(),
-            ready: Condvar::new(),
+            ready: Wakeup::default(),
         }
     }
 
@@ -71,7 +71,7 @@ impl Janitor {
         inner.count += 1;
         let number = inner.count;
         inner.due.insert((at, number), task);
-        self.ready.notify_one();
+        self.ready.wake();
     }
 
     /// Runs all delayed removals on the calling thread, to free disk space.
@@ -93,31 +93,22 @@ impl Janitor {
         let mut inner = self.inner.lock();
         inner.is_stopped = true;
         inner.due.clear();
-        self.ready.notify_all();
+        self.ready.wake();
     }
 
-    /// Runs tasks until [`Janitor::stop`] is called.
-    pub(crate) fn run(&self) {
-        while let Some(task) = self.next() {
-            task.run();
-        }
-    }
-
-    fn next(&self) -> Option<Task> {
+    /// Runs the next task that is due. The steps end with [`Janitor::stop`].
+    pub(crate) fn step(&self) -> Next {
         let mut inner = self.inner.lock();
-        loop {
-            if inner.is_stopped {
-                return None;
-            }
-            let Some(&(at, _)) = inner.due.keys().next() else {
-                self.ready.wait(&mut inner);
-                continue;
-            };
-            if at <= self.clock.instant() {
-                return inner.due.pop_first().map(|(_, task)| task);
-            }
-            self.clock.wait_until(&self.ready, &mut inner, at);
+        if inner.is_stopped {
+            return Next::End;
         }
+        let task = match inner.due.first_entry() {
+            Some(first) if first.key().0 <= self.clock.instant() => first.remove(),
+            first => return Next::Wait(first.map(|first| first.key().0)),
+        };
+        drop(inner);
+        task.run();
+        Next::Step
     }
 }
 

@@ -163,7 +163,7 @@ impl LocalLog {
             if let Err(fault) = self.dir().check_running() {
                 break Err(fault);
             }
-            self.progress.wait(state);
+            strandline_env::wait_for_worker(&self.progress, state);
         };
         state.waiters -= 1;
         result

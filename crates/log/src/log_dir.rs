@@ -19,9 +19,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use strandline_env::{Next, Wakeup, Worker, in_parallel};
 use strandline_types::{TopicId, TopicPartition};
 
 use crate::config::LogConfig;
@@ -74,7 +74,7 @@ pub struct LogDir {
     next_producer_id: NextProducerId,
     is_closed: AtomicBool,
     strays: Mutex<Strays>,
-    threads: Mutex<Vec<JoinHandle<()>>>,
+    threads: Mutex<Vec<Worker>>,
     _lock: sys::FileLock,
 }
 
@@ -117,23 +117,28 @@ impl LogDir {
             threads: Mutex::default(),
             _lock: lock,
         };
-        let writer = Arc::clone(&shared);
-        dir.spawn("log-standby", move || writers::run(&writer))?;
-        let saving = Arc::clone(&shared);
-        dir.spawn("log-resume", move || saver::run(&saving))?;
-        dir.spawn("log-janitor", move || {
+        let mut standby = writers::Standby::new(Arc::clone(&shared));
+        dir.spawn("log-standby", &shared.queue.standby, move || standby.step())?;
+        let save = saver::step(Arc::clone(&shared));
+        dir.spawn("log-resume", &shared.resume_schedule.changed, save)?;
+        dir.spawn("log-janitor", &shared.janitor.ready.clone(), move || {
             // Without this thread, nothing would be flushed or removed.
-            let run = AssertUnwindSafe(|| shared.janitor.run());
-            if catch_unwind(run).is_err() {
+            catch_unwind(AssertUnwindSafe(|| shared.janitor.step())).unwrap_or_else(|_| {
                 let source = io::Error::other("the background thread panicked");
                 shared.go_offline("use", shared.path.to_path_buf(), source);
-            }
+                Next::End
+            })
         })?;
         Ok(Arc::new(dir))
     }
 
-    fn spawn(&self, name: &str, body: impl FnOnce() + Send + 'static) -> Result<(), LogError> {
-        let thread = std::thread::Builder::new().name(name.into()).spawn(body);
+    fn spawn(
+        &self,
+        name: &'static str,
+        wakeup: &Wakeup,
+        step: impl FnMut() -> Next + Send + 'static,
+    ) -> Result<(), LogError> {
+        let thread = Worker::start(name, self.shared.clock.clone(), wakeup.clone(), step);
         let thread = thread.map_err(|e| LogError::io("start a thread for", self.path(), e))?;
         self.threads.lock().push(thread);
         Ok(())
@@ -412,18 +417,14 @@ impl LogDir {
         let logs = Mutex::new(self.logs());
         let changed = Mutex::new(Vec::new());
         let failed = Mutex::new(Ok(()));
-        std::thread::scope(|scope| {
-            for _ in 0..self.recovery_threads {
-                scope.spawn(|| {
-                    loop {
-                        let Some(log) = logs.lock().pop() else { return };
-                        match log.lifecycle().close_files() {
-                            Ok(true) => changed.lock().push(log),
-                            Ok(false) | Err(LogError::Deleted(_)) => {}
-                            Err(error) => *failed.lock() = Err(error),
-                        }
-                    }
-                });
+        in_parallel(self.recovery_threads, || {
+            loop {
+                let Some(log) = logs.lock().pop() else { return };
+                match log.lifecycle().close_files() {
+                    Ok(true) => changed.lock().push(log),
+                    Ok(false) | Err(LogError::Deleted(_)) => {}
+                    Err(error) => *failed.lock() = Err(error),
+                }
             }
         });
         failed.into_inner().map(|()| changed.into_inner())
@@ -435,13 +436,8 @@ impl LogDir {
         if writers::is_writer_of(&self.shared) {
             return;
         }
-        let me = std::thread::current().id();
-        for thread in std::mem::take(&mut *self.threads.lock()) {
-            // A thread cannot join itself, and one of its callbacks may be dropping the directory.
-            if thread.thread().id() != me && thread.join().is_err() {
-                tracing::error!(dir = %self.path().display(), "a log directory thread panicked");
-            }
-        }
+        let threads = std::mem::take(&mut *self.threads.lock());
+        threads.into_iter().for_each(Worker::join);
     }
 }
 

@@ -12,11 +12,12 @@ mod borrowed_turns;
 mod writer_pool;
 
 use std::collections::VecDeque;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
-use strandline_env::{Clock, Parallelism};
+use parking_lot::Mutex;
+use strandline_env::{Clock, Next, Parallelism, Wakeup};
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TopicPartition};
 
 use crate::dir_log::DirLog;
@@ -37,15 +38,22 @@ pub(crate) struct WriteQueue {
     clock: Clock,
     inner: Mutex<Queued<Arc<dyn DirLog>>>,
     /// Wakes an idle writer.
-    ready: Condvar,
+    pub(crate) ready: Wakeup,
     /// Wakes the standby.
-    standby: Condvar,
+    pub(crate) standby: Wakeup,
 }
 
 /// A writer's exclusive use of one log.
 pub(crate) struct Turn {
     pub(crate) log: Arc<dyn DirLog>,
     began: Instant,
+}
+
+/// What a writer did before it looks at the queue.
+pub(crate) enum WriterState {
+    Starting,
+    Writing(Turn),
+    Idle,
 }
 
 struct Queued<T> {
@@ -124,8 +132,8 @@ impl WriteQueue {
         Self {
             clock,
             inner: Mutex::new(queued),
-            ready: Condvar::new(),
-            standby: Condvar::new(),
+            ready: Wakeup::default(),
+            standby: Wakeup::default(),
         }
     }
 
@@ -172,12 +180,9 @@ impl WriteQueue {
         self.wake(wake);
     }
 
-    /// Blocks until the last borrowed turn has ended. Only the standby may call this, after [`WriteQueue::stop`].
-    pub(crate) fn wait_for_borrowed_turns(&self) {
-        let mut inner = self.inner.lock();
-        while inner.borrowed.running > 0 {
-            self.standby.wait(&mut inner);
-        }
+    /// Returns `true` while a borrowed turn runs. After [`WriteQueue::stop`], its end wakes the standby.
+    pub(crate) fn has_borrowed_turns(&self) -> bool {
+        self.inner.lock().borrowed.running > 0
     }
 
     fn call(&self, inner: &mut Queued<Arc<dyn DirLog>>) -> Wake {
@@ -190,10 +195,10 @@ impl WriteQueue {
 
     fn wake(&self, wake: Wake) {
         match wake {
-            Wake::Nothing => false,
-            Wake::Writer => self.ready.notify_one(),
-            Wake::Standby => self.standby.notify_one(),
-        };
+            Wake::Nothing => {}
+            Wake::Writer => self.ready.wake(),
+            Wake::Standby => self.standby.wake(),
+        }
     }
 
     /// Lets other logs pass, because the writer of the log with this number is about to wait for the disk.
@@ -223,45 +228,43 @@ impl WriteQueue {
         inner.retry_at.get_or_insert(until);
     }
 
-    /// Ends the writer's last turn, and waits for its next one. Returns `None` if the writer must end.
-    pub(crate) fn next_turn(&self, last: Option<Turn>) -> Option<Turn> {
-        let mut now = self.clock.instant();
-        // This drops the log before the wait, and outside the lock.
-        let last = last.map(|Turn { log, began }| {
-            log.set_slow(now.saturating_duration_since(began) >= SLOW_TURN);
-            log.number()
-        });
+    /// Ends a writer's last turn or wait. Returns its next turn, or else whether it must wait or end.
+    pub(crate) fn next_turn(&self, state: WriterState) -> ControlFlow<Next, Turn> {
+        let now = self.clock.instant();
+        let was_idle = matches!(state, WriterState::Idle);
+        // This drops the log outside the lock.
+        let last = match state {
+            WriterState::Writing(Turn { log, began }) => {
+                log.set_slow(now.saturating_duration_since(began) >= SLOW_TURN);
+                Some(log.number())
+            }
+            WriterState::Starting | WriterState::Idle => None,
+        };
         let mut inner = self.inner.lock();
         match last {
             Some(log) => inner.pool.release(log),
             None => inner.pool.is_called = false,
         }
-        while !inner.is_stopped {
-            let log = self.take(&mut inner, now);
-            self.wake(self.call(&mut inner));
-            if let Some(log) = log {
-                return Some(Turn { log, began: now });
-            }
-            if inner.retry_at.is_none() && inner.pool.retire() {
-                break;
-            }
-            let until = match inner.start_lingering() {
-                true => Some(now + LINGER),
-                false => inner.retry_at,
-            };
-            inner.pool.idle += 1;
-            match until {
-                None => self.ready.wait(&mut inner),
-                Some(at) => {
-                    self.clock.wait_until(&self.ready, &mut inner, at);
-                }
-            }
+        if was_idle {
             inner.pool.idle -= 1;
             inner.is_lingering = false;
-            inner.pool.is_called = false;
-            now = self.clock.instant();
         }
-        None
+        if inner.is_stopped {
+            return ControlFlow::Break(Next::End);
+        }
+        let log = self.take(&mut inner, now);
+        self.wake(self.call(&mut inner));
+        if let Some(log) = log {
+            return ControlFlow::Continue(Turn { log, began: now });
+        }
+        if inner.retry_at.is_none() && inner.pool.retire() {
+            return ControlFlow::Break(Next::End);
+        }
+        inner.pool.idle += 1;
+        ControlFlow::Break(Next::Wait(match inner.start_lingering() {
+            true => Some(now + LINGER),
+            false => inner.retry_at,
+        }))
     }
 
     /// Takes the next log, unless another writer will soon be free for it.
@@ -280,24 +283,25 @@ impl WriteQueue {
         Some(log)
     }
 
-    /// Checks on turns that delay other logs, until a new writer is needed. Returns `false` after
-    /// [`WriteQueue::stop`].
-    pub(crate) fn wait_for_vacancy(&self) -> bool {
+    /// Checks on turns that delay other logs. Continues if the standby must start a writer.
+    /// `was_watching` says whether its last wait had a time limit.
+    pub(crate) fn check_turns(&self, was_watching: bool) -> ControlFlow<Next> {
         let mut inner = self.inner.lock();
-        while !inner.is_stopped {
-            if std::mem::take(&mut inner.pool.has_vacancy) {
-                return true;
-            }
-            if !inner.pool.is_watching {
-                self.standby.wait(&mut inner);
-                continue;
-            }
-            let until = self.clock.after(LONG_TURN);
-            self.clock.wait_until(&self.standby, &mut inner, until);
-            inner.pool.is_watching = false;
-            self.wake(self.call(&mut inner));
+        if inner.is_stopped {
+            return ControlFlow::Break(Next::End);
         }
-        false
+        if was_watching {
+            inner.pool.is_watching = false;
+            // The standby must not wake itself, or it would never wait.
+            if self.call(&mut inner) == Wake::Writer {
+                self.ready.wake();
+            }
+        }
+        if std::mem::take(&mut inner.pool.has_vacancy) {
+            return ControlFlow::Continue(());
+        }
+        let until = inner.pool.is_watching.then(|| self.clock.after(LONG_TURN));
+        ControlFlow::Break(Next::Wait(until))
     }
 
     /// Records that a new writer could not be started.
@@ -320,8 +324,8 @@ impl WriteQueue {
         inner.new.clear();
         inner.requeued.clear();
         inner.delayed.clear();
-        self.ready.notify_all();
-        self.standby.notify_all();
+        self.ready.close();
+        self.standby.wake();
     }
 }
 

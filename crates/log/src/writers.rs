@@ -4,13 +4,16 @@
 pub(crate) mod short_turn;
 
 use std::cell::Cell;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
+
+use strandline_env::{Clock, Next, Worker};
 
 use crate::dir::DirShared;
 use crate::disk_operations::Operation;
 use crate::pending_writes::WriteItem;
-use crate::write_queue::Turn;
+use crate::write_queue::{Turn, WriterState};
 
 /// Pause after a thread could not be started.
 const START_RETRY: Duration = Duration::from_millis(100);
@@ -20,33 +23,86 @@ thread_local! {
     static WRITES: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Runs the standby until the queue is stopped and all writers have ended.
-pub(crate) fn run(dir: &Arc<DirShared>) {
-    std::thread::scope(|scope| {
-        let mut is_logged = false;
-        while dir.queue.wait_for_vacancy() {
-            let writer = std::thread::Builder::new().name("log-writer".into());
-            let started = writer.spawn_scoped(scope, || write_logs(dir));
-            if let Err(error) = started {
-                if !std::mem::replace(&mut is_logged, true) {
+/// Starts the writers of a directory. It ends once the queue is stopped and all turns have ended.
+pub(crate) struct Standby {
+    dir: Arc<DirShared>,
+    writers: Vec<Worker>,
+    is_watching: bool,
+    has_logged_failure: bool,
+}
+
+impl Standby {
+    pub(crate) fn new(dir: Arc<DirShared>) -> Self {
+        Self {
+            dir,
+            writers: Vec::new(),
+            is_watching: false,
+            has_logged_failure: false,
+        }
+    }
+
+    pub(crate) fn step(&mut self) -> Next {
+        let was_watching = std::mem::take(&mut self.is_watching);
+        match self.dir.queue.check_turns(was_watching) {
+            ControlFlow::Continue(()) => {
+                self.start_writer();
+                Next::Step
+            }
+            ControlFlow::Break(Next::End) => {
+                self.writers.drain(..).for_each(Worker::join);
+                match self.dir.queue.has_borrowed_turns() {
+                    true => Next::Wait(None),
+                    false => Next::End,
+                }
+            }
+            ControlFlow::Break(next) => {
+                self.is_watching = next != Next::Wait(None);
+                next
+            }
+        }
+    }
+
+    fn start_writer(&mut self) {
+        let dir = &self.dir;
+        let ended = self.writers.extract_if(.., |writer| writer.has_ended());
+        ended.for_each(Worker::join);
+        let step = writer_step(Arc::clone(dir));
+        match Worker::start(
+            "log-writer",
+            dir.clock.clone(),
+            dir.queue.ready.clone(),
+            step,
+        ) {
+            Ok(writer) => self.writers.push(writer),
+            Err(error) => {
+                if !std::mem::replace(&mut self.has_logged_failure, true) {
                     tracing::error!(dir = %dir.path.display(), %error, "cannot start a writer thread: appends may wait; raise the limit of processes");
                 }
-                strandline_env::Clock::system().block_for(START_RETRY);
+                Clock::system().block_for(START_RETRY);
                 dir.queue.cancel_writer();
             }
         }
-    });
-    dir.queue.wait_for_borrowed_turns();
+    }
 }
 
-/// Serves logs until the queue no longer needs this writer.
-fn write_logs(dir: &Arc<DirShared>) {
-    // Dropping a log between two turns may drop its directory too.
-    WRITES.set(Arc::as_ptr(dir).addr());
+/// Returns the step that writes the next turn. The steps end when the queue no longer needs this writer.
+fn writer_step(dir: Arc<DirShared>) -> impl FnMut() -> Next {
     let mut items = Vec::new();
-    let mut last = None;
-    while let Some(turn) = dir.queue.next_turn(last.take()) {
-        write_turn(dir, last.insert(turn), &mut items);
+    let mut state = WriterState::Starting;
+    move || {
+        // Dropping a log between two turns may drop its directory too.
+        let before = WRITES.replace(Arc::as_ptr(&dir).addr());
+        let last = std::mem::replace(&mut state, WriterState::Idle);
+        let next = match dir.queue.next_turn(last) {
+            ControlFlow::Continue(turn) => {
+                write_turn(&dir, &turn, &mut items);
+                state = WriterState::Writing(turn);
+                Next::Step
+            }
+            ControlFlow::Break(next) => next,
+        };
+        WRITES.set(before);
+        next
     }
 }
 

@@ -24,7 +24,7 @@ pub async fn client(
             .build()
             .map_err(http_error_text)
     };
-    let built = tokio::task::spawn_blocking(build).await;
+    let built = strandline_env::spawn_blocking(build).await;
     built.map_err(|error| error.to_string())?
 }
 

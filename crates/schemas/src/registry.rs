@@ -245,7 +245,7 @@ impl Registry {
 
 async fn compile(compiler: &Arc<Semaphore>, id: SchemaId, source: Source) -> Found {
     let turn = Arc::clone(compiler).acquire_owned().await;
-    let compiled = tokio::task::spawn_blocking(move || {
+    let compiled = strandline_env::spawn_blocking(move || {
         let _turn = turn;
         Schema::compile(&source)
     })

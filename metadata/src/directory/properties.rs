@@ -2,11 +2,9 @@
 //!
 //! Rule: A-23.
 
-use std::fs;
-use std::fs::File;
-use std::io::Write;
 use std::path::Path;
 
+use strandline_env::files::{self, Readers};
 use strandline_types::{BrokerId, is_cluster_id};
 
 use crate::error::OpenError;
@@ -78,16 +76,8 @@ pub(super) fn write(
     directory_id: &str,
 ) -> Result<(), OpenError> {
     let path = dir.join(PROPERTIES);
-    let tmp = dir.join("meta.properties.tmp");
     let text = format!(
         "#\nversion=1\ncluster.id={cluster_id}\nnode.id={node_id}\ndirectory.id={directory_id}\n"
     );
-    let write = || {
-        let mut file = File::create(&tmp)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&tmp, &path)?;
-        File::open(dir)?.sync_all()
-    };
-    write().map_err(OpenError::io("write", &path))
+    files::replace(&path, text.as_bytes(), Readers::All).map_err(OpenError::io("write", &path))
 }

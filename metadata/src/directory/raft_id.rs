@@ -7,13 +7,15 @@
 //! The file also stores a fingerprint of `meta.properties` to detect copies and restored backups.
 //! Changing the owner or the permissions does not change the fingerprint.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::SystemTime;
 
 use strandline_types::BrokerId;
+
+use strandline_env::files::{self, Readers};
 
 use crate::directory::properties::PROPERTIES;
 use crate::error::OpenError;
@@ -95,15 +97,8 @@ impl RaftId {
 
     fn write(self, dir: &Path, more: &str) -> Result<(), OpenError> {
         let path = dir.join(FILE);
-        let tmp = dir.join("raft-id.tmp");
-        let write = || {
-            let mut file = File::create(&tmp)?;
-            write!(file, "{}\n{}\n{more}", self.id, fingerprint(dir))?;
-            file.sync_all()?;
-            fs::rename(&tmp, &path)?;
-            File::open(dir)?.sync_all()
-        };
-        write().map_err(OpenError::io("write", &path))
+        let text = format!("{}\n{}\n{more}", self.id, fingerprint(dir));
+        files::replace(&path, text.as_bytes(), Readers::All).map_err(OpenError::io("write", &path))
     }
 
     /// Moves the log and the snapshots to `replaced-<id>` and generates a new id.

@@ -244,7 +244,7 @@ impl Joiner<'_> {
 
     async fn set_cluster_id(&self, cluster_id: String) -> Result<(), OpenError> {
         let directory = Arc::clone(&self.options.directory);
-        tokio::task::spawn_blocking(move || directory.join(cluster_id))
+        strandline_env::spawn_blocking(move || directory.join(cluster_id))
             .await
             .map_err(OpenError::raft)?
     }

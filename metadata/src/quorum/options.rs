@@ -27,8 +27,9 @@ pub(crate) struct StartOptions {
 impl StartOptions {
     pub(super) async fn open_node(&self, peers: &Peers) -> Result<Arc<Quorum>, OpenError> {
         let directory = Arc::clone(&self.directory);
-        let found =
-            tokio::task::spawn_blocking(move || directory.ensure_cluster_id().map(str::to_owned));
+        let found = strandline_env::spawn_blocking(move || {
+            directory.ensure_cluster_id().map(str::to_owned)
+        });
         let cluster_id = found.await.map_err(OpenError::raft)??;
         let node = RaftNode::open(RaftNodeOptions {
             dir: self.directory.path().to_path_buf(),
@@ -46,7 +47,7 @@ impl StartOptions {
     /// See [`Directory::renew`].
     pub(super) async fn renew(&self) -> Result<(), OpenError> {
         let directory = Arc::clone(&self.directory);
-        tokio::task::spawn_blocking(move || directory.renew())
+        strandline_env::spawn_blocking(move || directory.renew())
             .await
             .map_err(OpenError::raft)?
     }
@@ -59,7 +60,7 @@ impl StartOptions {
             return Ok(());
         }
         let accept = move || directory.set_raft_id(directory.raft_id().accepted());
-        tokio::task::spawn_blocking(accept)
+        strandline_env::spawn_blocking(accept)
             .await
             .map_err(OpenError::raft)?
     }

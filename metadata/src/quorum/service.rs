@@ -194,7 +194,7 @@ impl ControllerService {
     /// replicate the log.
     async fn form(&self, cluster_id: String) -> Result<(), String> {
         let directory = Arc::clone(&self.0.directory);
-        let joined = tokio::task::spawn_blocking(move || directory.join(cluster_id)).await;
+        let joined = strandline_env::spawn_blocking(move || directory.join(cluster_id)).await;
         joined
             .map_err(|error| error.to_string())?
             .map_err(|error| error.to_string())?;

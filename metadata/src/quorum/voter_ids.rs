@@ -104,7 +104,7 @@ pub(super) async fn store(dir: &Path, voters: Vec<VoterAddress>) {
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join("\n");
-    let written = tokio::task::spawn_blocking(move || {
+    let written = strandline_env::spawn_blocking(move || {
         if !fs::read_to_string(&path).is_ok_and(|stored| stored == text) {
             fs::write(&path, text)?;
         }

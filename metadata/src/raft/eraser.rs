@@ -172,7 +172,7 @@ impl Passes {
             }
             result.map(|()| erased)
         };
-        let result = tokio::task::spawn_blocking(erase_others).await;
+        let result = strandline_env::spawn_blocking(erase_others).await;
         result.map_err(io::Error::other)?
     }
 }

@@ -7,11 +7,13 @@
 //! **Crash safety**: a synced copy replaces the file. The caller syncs the directory.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
+
+use strandline_env::files::{Draft, Readers};
 
 use crate::image::Image;
 use crate::raft::encoding::records_of_entry;
@@ -71,15 +73,8 @@ impl FormerCredentials {
         if erased.count == before {
             return Ok(None);
         }
-        let copy = path.with_file_name(COPY);
-        let replace = || {
-            let mut file = File::create(&copy)?;
-            file.write_all(&bytes)?;
-            file.sync_all()?;
-            fs::rename(&copy, path)?;
-            Ok(Some(file))
-        };
-        replace().inspect_err(|_| drop(fs::remove_file(&copy)))
+        let draft = Draft::write(path.with_file_name(COPY), &bytes, Readers::All)?;
+        draft.flushed()?.rename_to(path).map(Some)
     }
 
     /// Erases them from the content of a file.

@@ -195,7 +195,7 @@ impl VoterConnection {
         snapshot: openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotFile>,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let file = snapshot.snapshot;
-        let read = tokio::task::spawn_blocking(move || file.read()).await;
+        let read = strandline_env::spawn_blocking(move || file.read()).await;
         let bytes = match read {
             Ok(Ok(bytes)) => bytes,
             Ok(Err(error)) => return Err(Unreachable::from_string(error.to_string()).into()),

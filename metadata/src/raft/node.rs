@@ -94,7 +94,7 @@ impl RaftNode {
             let peers = options.peers.clone();
             let dir = options.dir.join("snapshots");
             let cluster_id = options.cluster_id.clone();
-            let opened = tokio::task::spawn_blocking(move || open_files(&options)).await;
+            let opened = strandline_env::spawn_blocking(move || open_files(&options)).await;
             let (store, state_machine) = opened.map_err(OpenError::raft)??;
             let published = state_machine.published();
             let snapshots = state_machine.snapshots();
@@ -400,7 +400,7 @@ impl RaftNode {
                 tracing::error!(%error, "cannot stop the metadata quorum cleanly");
             }
             let store = self.store.clone();
-            if let Err(error) = tokio::task::spawn_blocking(move || store.stop()).await {
+            if let Err(error) = strandline_env::spawn_blocking(move || store.stop()).await {
                 tracing::error!(%error, "cannot close the metadata log");
             }
         })

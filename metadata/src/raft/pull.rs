@@ -266,7 +266,7 @@ impl ImageStore {
         let snapshots = Arc::clone(&self.snapshots);
         let latest = Arc::clone(image);
         let write = move || snapshots.put(&meta_of(&latest), &encode_image(&latest));
-        let written = tokio::task::spawn_blocking(write).await;
+        let written = strandline_env::spawn_blocking(write).await;
         written.map_err(io::Error::other)??;
         self.stored = (image.generation(), image.offset());
         Ok(())

@@ -178,7 +178,7 @@ impl Receiver {
             snapshot::decode(&file.read()?, &path, &cluster_id).map_err(io::Error::other)?;
             Ok(file)
         };
-        tokio::task::spawn_blocking(check)
+        strandline_env::spawn_blocking(check)
             .await
             .map_err(io::Error::other)?
     }
@@ -213,7 +213,7 @@ impl Incoming {
         let path = self.path.clone();
         let len = part.bytes.len() as u64;
         let write = move || write_at_end(&path, part.position == 0, &part.bytes);
-        tokio::task::spawn_blocking(write)
+        strandline_env::spawn_blocking(write)
             .await
             .map_err(io::Error::other)??;
         let (vote, meta, position) = key;

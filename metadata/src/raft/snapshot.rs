@@ -4,12 +4,13 @@
 //! only after the directory is synced. See `docs/formats/metadata-snapshot.md`.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_env::files::{Draft, Readers};
 use tokio::sync::Notify;
 
 use crate::codec::{DecodeError, Reader, Writer};
@@ -154,15 +155,8 @@ impl SnapshotStore {
         let mut current = self.current.lock();
         // An erasure waits for the lock, so it also finds the file of a write that fails.
         self.written.notify_one();
-        let mut file = fs::OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .open(&tmp)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        let written = SnapshotFile {
+        let draft = Draft::write(tmp, bytes, Readers::All)?.flushed()?;
+        let written = |file| SnapshotFile {
             file: Arc::new(file),
             path: path.clone(),
         };
@@ -170,10 +164,9 @@ impl SnapshotStore {
             .as_ref()
             .is_some_and(|(newer, _)| newer.last_log_id > meta.last_log_id)
         {
-            fs::remove_file(&tmp)?;
-            return Ok(written);
+            return Ok(written(draft.discard()));
         }
-        fs::rename(&tmp, &path)?;
+        let written = written(draft.rename_to(&path)?);
         sync_dir(&self.dir)?;
         if let Some((_, old)) = current.replace((meta.clone(), path.clone()))
             && old != path

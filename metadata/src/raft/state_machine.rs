@@ -278,7 +278,7 @@ impl SnapshotBuilder {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    tokio::task::spawn_blocking(work)
+    strandline_env::spawn_blocking(work)
         .await
         .map_err(io::Error::other)?
 }

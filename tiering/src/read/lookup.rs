@@ -177,7 +177,7 @@ async fn search_batch(
     let found = if is_small && is_plain {
         search()
     } else {
-        tokio::task::spawn_blocking(search)
+        strandline_env::spawn_blocking(search)
             .await
             .map_err(|_| TieringError::Cancelled)?
     };

@@ -57,7 +57,7 @@ impl PartReader {
             Some(most) => Kept::Pieces(Vec::new(), self.memory.acquire(left.min(most)).await),
             None => Kept::Checksums(Box::new(self.hasher.clone())),
         };
-        let read = tokio::task::spawn_blocking(move || self.read(part_bytes, kept));
+        let read = strandline_env::spawn_blocking(move || self.read(part_bytes, kept));
         read.await.map_err(|_| TieringError::Cancelled)?
     }
 

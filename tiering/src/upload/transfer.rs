@@ -60,7 +60,7 @@ impl Transfers {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, TieringError> {
         let done = self.background.run("prepare an upload", async {
-            tokio::task::spawn_blocking(work).await
+            strandline_env::spawn_blocking(work).await
         });
         done.await
             .and_then(Result::ok)

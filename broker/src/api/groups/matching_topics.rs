@@ -14,14 +14,10 @@ use strandline_group_coordinator::{
 use strandline_metadata::Image;
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;
-use tokio::sync::Semaphore;
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::RequestContext;
 use crate::api::patterns::SearchTime;
-
-/// Expressions use only one thread of the CPU pool, which Produce requests also need.
-static TURN: Semaphore = Semaphore::const_new(1);
 
 /// Well below the session timeout, because a waiting heartbeat has not renewed its session yet.
 const MAX_WAIT: Duration = Duration::from_secs(1);
@@ -49,7 +45,11 @@ pub(super) async fn find(
     if broker.groups.regex_to_match(request).is_none() {
         return Ok(None);
     }
-    let Ok(Ok(turn)) = broker.clock.timeout(MAX_WAIT, TURN.acquire()).await else {
+    let Ok(Ok(turn)) = broker
+        .clock
+        .timeout(MAX_WAIT, Arc::clone(&broker.regex_turn).acquire_owned())
+        .await
+    else {
         return Ok(None);
     };
     // Another member may have matched the same expression in the meantime.

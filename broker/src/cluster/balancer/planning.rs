@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use strandline_balancer::messages::{Report, Usage};
 use strandline_balancer::{Options, Plan};
+use strandline_env::spawn_blocking;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata, NewReplicas, RequestError};
 use strandline_node::call::commands::BALANCER_TIMEOUT_MS;
@@ -14,7 +15,6 @@ use strandline_node::call::{Refusal, unavailable};
 use strandline_security::TlsContexts;
 use strandline_types::{BrokerId, millis_or_zero};
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 
 use crate::cluster::balancer::snapshot::{self, Snapshot};
 use crate::cluster::balancer::traffic::Meter;

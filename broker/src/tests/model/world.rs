@@ -5,27 +5,26 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::net::SocketAddr;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::history::rewinds::AllCoordinators;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use strandline_config::testing::broker_config;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
 use strandline_hosting::{Obstacle, Partition, restore_task};
-use strandline_net::{ClientConnection, Outcome, Part, Service};
 use strandline_records::BatchHeader;
 use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_transaction_coordinator::TransactionState;
-use strandline_types::{Principal, TRANSACTION_STATE_TOPIC, TopicId};
-use strandline_wire::{Decodable, HeaderVersion, Request, parse_header};
+use strandline_types::{TRANSACTION_STATE_TOPIC, TopicId};
+use strandline_wire::{Decodable, HeaderVersion, Request};
 
 use crate::broker::Broker;
 use crate::server::{self, Sockets};
+use crate::tests::calls::call;
 use crate::tests::model::client::{Deadline, transactional_id};
 use crate::tests::model::plan::{Setup, TOPICS};
 
@@ -358,35 +357,8 @@ impl World {
         version: i16,
         request: &Q,
     ) -> A {
-        let mut frame = BytesMut::new();
-        frame.put_i16(Q::KEY);
-        frame.put_i16(version);
-        frame.put_i32(7);
-        frame.put_i16(-1);
-        if Q::header_version(version) >= 2 {
-            frame.put_u8(0);
-        }
-        request.encode(&mut frame, version).unwrap();
-        let (header, body) = parse_header(frame.freeze()).unwrap();
-        let client = ClientConnection {
-            peer: SocketAddr::from(([127, 0, 0, 1], 1)),
-            proxy: None,
-            listener: "PLAINTEXT".into(),
-            principal: Principal::anonymous(),
-            // The runs of a history take turns with both ways of sending.
-            has_sendfile: self.run_number % 2 == 1,
-        };
-        let mut session = <Broker as Service>::Session::default();
-        let slot = self
-            .broker()
-            .start(&client, &mut session, header, body)
-            .await;
-        let outcome = slot.unwrap().outcome().await;
-        let mut response = bytes_of(outcome).slice(8..);
-        if A::header_version(version) >= 1 {
-            assert_eq!(response.split_to(1)[..], [0]);
-        }
-        A::decode(&mut response, version).unwrap()
+        // The runs of a history take turns with both ways of sending.
+        call(self.broker(), self.run_number % 2 == 1, version, request).await
     }
 }
 
@@ -403,25 +375,6 @@ impl Drop for World {
             unload_coordinators(broker);
         }
     }
-}
-
-fn bytes_of(outcome: Outcome) -> Bytes {
-    let Outcome::Response(parts, _) = outcome else {
-        panic!("no response: {outcome:?}");
-    };
-    let mut bytes = BytesMut::new();
-    for part in parts {
-        match part {
-            Part::Bytes(piece) => bytes.extend_from_slice(&piece),
-            Part::Batch(batch) => bytes.extend_from_slice(&batch.to_bytes()),
-            Part::File(range) => {
-                let mut read = vec![0; range.len];
-                range.file.read_exact_at(&mut read, range.position).unwrap();
-                bytes.extend(read);
-            }
-        }
-    }
-    bytes.freeze()
 }
 
 /// Removes the last batch from the newest segment of a partition.

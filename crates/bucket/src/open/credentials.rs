@@ -154,7 +154,7 @@ impl<T: Credential> CachingProvider<T> {
     /// Returns a new provider and its credentials.
     async fn start_over(&self) -> Result<(Provider<T>, Arc<T>)> {
         let load = Arc::clone(&self.load);
-        let provider = tokio::task::spawn_blocking(move || load()).await??;
+        let provider = strandline_env::spawn_blocking(move || load()).await??;
         let found = checked(provider.get_credential().await?)?;
         Ok((provider, found))
     }

@@ -92,7 +92,7 @@ impl<T: Credential> CredentialProvider for Reloading<T> {
     async fn get_credential(&self) -> Result<Arc<T>> {
         if self.begin_check() {
             let files = Arc::clone(&self.files);
-            tokio::task::spawn_blocking(move || files.check()).await?;
+            strandline_env::spawn_blocking(move || files.check()).await?;
         }
         let provider = Arc::clone(&self.files.provider.lock());
         provider.get_credential().await

@@ -105,7 +105,7 @@ impl TokenLogin for Bearer {
 }
 
 async fn read_token(path: &str) -> Result<String, String> {
-    let bytes = tokio::fs::read(path).await;
+    let bytes = strandline_env::read_file(path).await;
     let text = bytes.and_then(|bytes| strandline_env::text::read(&*bytes));
     text.map_err(|error| format!("cannot read the token's file: {error}"))
 }

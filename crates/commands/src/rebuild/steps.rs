@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_env::spawn_blocking;
 use strandline_hosting::{log_config, need_of_producers, start_after_chain, topic_config};
 use strandline_log::{LeaderEpochs, RemoteStart};
 use strandline_recovery::{Catalogue, Cut, ObjectId, Piece, RecoveryError};
 use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
 use strandline_types::Offset;
-use tokio::task::spawn_blocking;
 
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::logs::{LogWriter, spooled, stage};

@@ -97,7 +97,7 @@ impl Logins {
         let now_ms = clock.now_ms();
         let monotonic_ms = clock.monotonic_ms();
         // The job records its own result, so a client cannot hide an attempt by disconnecting.
-        let job = tokio::task::spawn_blocking(move || {
+        let job = strandline_env::spawn_blocking(move || {
             let _turn = turn;
             let result = match &given.token {
                 Some(token) => Grant::of_token(&context, token.trim(), now_ms),

@@ -61,7 +61,7 @@ async fn attempt(
     record: Record,
     codec: Compression,
 ) -> strandline_client::Result<Offset> {
-    let built = tokio::task::spawn_blocking(move || batch(&record, codec)).await;
+    let built = strandline_env::spawn_blocking(move || batch(&record, codec)).await;
     let built = built.map_err(|error| Error::Refused(error.to_string()))?;
     let records =
         built.map_err(|error| Error::Refused(format!("cannot encode the record: {error}")))?;

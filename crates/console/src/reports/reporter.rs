@@ -190,7 +190,7 @@ impl Reporter {
             }
         };
         let thread = Arc::clone(&self.threads).acquire_owned().await;
-        let job = tokio::task::spawn_blocking(move || {
+        let job = strandline_env::spawn_blocking(move || {
             let _thread = thread;
             job()
         });

@@ -174,7 +174,7 @@ impl Reader {
         let mut filled = std::mem::take(sink);
         let topic = self.partitions.topic.name().as_str();
         let turn = Turn::new(Arc::clone(&self.filter), console.registry.get(), topic);
-        let job = tokio::task::spawn_blocking(move || {
+        let job = strandline_env::spawn_blocking(move || {
             let _decoder = decoder;
             let clock = &client.node.host.clock;
             let began = clock.instant();

@@ -8,6 +8,7 @@ use strandline_config::{BrokerSettings, TopicConfig};
 use strandline_env::{Clock, Pool, PoolOptions};
 use strandline_log::{CleanerOptions, CleanerStatus, Cleaning, Log, LogCleaner};
 use strandline_types::{millis_or_zero, size_or_zero};
+use tokio::sync::Notify;
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
@@ -45,6 +46,8 @@ pub struct CleanerThreads {
     in_bucket: Arc<Mutex<CleanerStatus>>,
     /// Indexed by thread number. Only the first `log.cleaner.threads` threads are active.
     threads: Mutex<Vec<CleanerThread>>,
+    /// Ends their backoff after new settings or a stop.
+    changed: Notify,
 }
 
 #[derive(Debug)]
@@ -62,6 +65,7 @@ impl CleanerThreads {
             metrics,
             in_bucket: Arc::default(),
             threads: Mutex::default(),
+            changed: Notify::new(),
         })
     }
 
@@ -74,6 +78,7 @@ impl CleanerThreads {
         }
         self.cleaner
             .set_options(options(&self.host.config.get().settings, &self.host.clock));
+        self.changed.notify_waiters();
         let mut all = self.threads.lock();
         while all.len() < wanted {
             let pool = Pool::start(&PoolOptions {
@@ -123,38 +128,42 @@ impl CleanerThreads {
                     return;
                 }
             }
+            let changed = self.changed.notified();
             let on_pool = Arc::clone(&self);
-            let _ = pool.run(move || on_pool.work(number)).await;
+            if pool.run(move || on_pool.clean_one()).await == Ok(false) {
+                let backoff_ms = self.host.config.get().settings.log_cleaner_backoff_ms;
+                let _ = self
+                    .host
+                    .clock
+                    .timeout(millis_or_zero(backoff_ms), changed)
+                    .await;
+            }
         }
     }
 
-    fn work(&self, number: usize) {
+    /// Cleans the dirtiest log. Returns `false` if none is due.
+    fn clean_one(&self) -> bool {
         let clock = &self.host.clock;
-        while !self.cleaner.is_stopped() && number < self.wanted() {
-            let began_ms = clock.monotonic_ms();
-            match self.cleaner.clean_dirtiest(&self.logs(), clock.now_ms()) {
-                Cleaning::Done(report) => {
-                    self.metrics
-                        .cleaned(&report, clock.monotonic_ms() - began_ms);
-                }
-                // Skip the backoff, because another log may be due. The interrupted log causes no
-                // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
-                Cleaning::Interrupted => {}
-                Cleaning::Damaged(id) => {
-                    for partition in self.partitions().filter(|partition| partition.id == id) {
-                        report::suspect_offsets(
-                            &partition,
-                            0..partition.log.segments().active_base_offset(),
-                        );
-                    }
-                }
-                Cleaning::NothingDue => {
-                    let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
-                    let backoff = millis_or_zero(backoff);
-                    self.cleaner.wait(backoff);
+        let began_ms = clock.monotonic_ms();
+        match self.cleaner.clean_dirtiest(&self.logs(), clock.now_ms()) {
+            Cleaning::Done(report) => {
+                self.metrics
+                    .cleaned(&report, clock.monotonic_ms() - began_ms);
+            }
+            // Skip the backoff, because another log may be due. The interrupted log causes no
+            // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
+            Cleaning::Interrupted => {}
+            Cleaning::Damaged(id) => {
+                for partition in self.partitions().filter(|partition| partition.id == id) {
+                    report::suspect_offsets(
+                        &partition,
+                        0..partition.log.segments().active_base_offset(),
+                    );
                 }
             }
+            Cleaning::NothingDue => return false,
         }
+        true
     }
 
     /// Returns the compacted logs, including follower logs. The cleaner only rolls the tiered ones.
@@ -188,6 +197,7 @@ impl CleanerThreads {
     /// Stops the threads and blocks until they exit. Call this before closing the logs.
     pub fn stop(&self) {
         self.cleaner.stop();
+        self.changed.notify_waiters();
         let threads = std::mem::take(&mut *self.threads.lock());
         for thread in threads {
             thread.pool.stop();

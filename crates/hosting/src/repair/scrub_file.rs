@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
+use strandline_env::files::{Draft, Readers};
 use strandline_partition::repair::Pass;
 use strandline_partition::work::Key;
 
@@ -67,7 +68,7 @@ impl Saved {
             let _ = writeln!(text, "damaged {id} {index} {object}");
         }
         let draft = dir.join(NAME).with_extension("tmp");
-        std::fs::write(&draft, text)?;
-        std::fs::rename(draft, dir.join(NAME))
+        let draft = Draft::write(draft, text.as_bytes(), Readers::All)?;
+        draft.rename_to(&dir.join(NAME)).map(drop)
     }
 }

@@ -14,6 +14,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use strandline_env::Shutdown;
+use strandline_env::thread_cpu_time;
 use strandline_partition::work::{Key, Kind, Lane, Need, Outcome, Room, scan_pause};
 use strandline_types::TopicPartition;
 
@@ -232,10 +233,4 @@ impl<W: Work> Scheduler<W> {
             self.look_at(key);
         }
     }
-}
-
-/// Returns the CPU time that this thread has used.
-fn thread_cpu_time() -> Duration {
-    let used = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::try_from(used).unwrap_or_default()
 }

@@ -125,7 +125,7 @@ pub(super) async fn accept(
     side: Side,
     data: Option<PartitionData>,
 ) -> Result<Comparison> {
-    tokio::task::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison))
+    strandline_env::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison))
         .await
         .map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())

@@ -375,7 +375,7 @@ impl PartitionCopy {
         }
         if let Some(first) = fetched.first_mut().filter(|_| is_joined) {
             let joined = first.clone();
-            let rest = tokio::task::spawn_blocking(move || batches::rest(joined, end));
+            let rest = strandline_env::spawn_blocking(move || batches::rest(joined, end));
             *first = rest.await.map_err(|error| error.to_string())??;
         }
         Ok(())
@@ -454,7 +454,7 @@ impl PartitionCopy {
         let written_ms = ours.header().max_timestamp;
         let theirs = theirs.cloned();
         let is_cold = self.next() <= self.partition.log.local_log_start_offset();
-        tokio::task::spawn_blocking(move || {
+        strandline_env::spawn_blocking(move || {
             if is_cold
                 && theirs
                     .as_ref()

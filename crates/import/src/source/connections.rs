@@ -24,7 +24,8 @@ impl Source {
         let config = node.host.config.get();
         let clock = &node.host.clock;
         let access = import.access.clone().ok_or("the rebuild did not restore the source's credentials: run 'strandline import start' with --source-config")?;
-        let security = tokio::task::spawn_blocking(move || PortableClient::unpack(&access.0)).await;
+        let security =
+            strandline_env::spawn_blocking(move || PortableClient::unpack(&access.0)).await;
         let security = security.map_err(|error| error.to_string())??;
         let servers: Option<_> = import.servers.split(',').map(HostPort::parse).collect();
         let servers = servers.ok_or("the source's address must be HOST:PORT")?;

@@ -72,11 +72,6 @@ impl Throttle {
         (wait >= MIN_WAIT).then(|| self.clock.after(wait))
     }
 
-    /// Waits for `time`. Returns early if the throttle is stopped or changed.
-    pub(crate) fn wait(&self, time: Duration) {
-        self.wait_until(self.clock.after(time));
-    }
-
     /// Waits for the deadline. Returns early if the throttle is stopped or changed.
     pub(crate) fn wait_until(&self, until: Instant) {
         let mut inner = self.inner.lock();
@@ -125,10 +120,8 @@ mod tests {
         std::thread::scope(|scope| {
             let until = throttle.charge(1_000_000).unwrap();
             let waiting = scope.spawn(move || throttle.wait_until(until));
-            let resting = scope.spawn(|| throttle.wait(Duration::from_secs(3600)));
             throttle.stop();
             waiting.join().unwrap();
-            resting.join().unwrap();
         });
         assert!(throttle.is_stopped());
     }

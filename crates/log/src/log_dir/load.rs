@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicUsize;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strandline_env::in_parallel;
 use strandline_types::{TopicId, TopicPartition};
 
 use super::LogDir;
@@ -72,29 +73,25 @@ impl LogDir {
         let folders = Mutex::new(self.partition_folders()?);
         let loaded = Mutex::new(LoadedLogs::default());
         let factor = if self.was_clean { CLEAN_LOAD_FACTOR } else { 1 };
-        std::thread::scope(|scope| {
-            for _ in 0..self.recovery_threads * factor {
-                scope.spawn(|| {
-                    loop {
-                        let Some((partition, folder)) = folders.lock().pop() else {
-                            return;
-                        };
-                        let load = || self.load_one(&partition, &folder, &checkpoints, config_of);
-                        let outcome = self.with_space(began, load);
-                        let mut loaded = loaded.lock();
-                        match outcome {
-                            Ok(Some(log)) => loaded.logs.push(log),
-                            Ok(None) => loaded.strays.push(folder),
-                            Err(error) => {
-                                loaded.failed.push(FailedLog {
-                                    partition,
-                                    dir: Arc::clone(&self.shared.path),
-                                    error,
-                                });
-                            }
-                        }
+        in_parallel(self.recovery_threads * factor, || {
+            loop {
+                let Some((partition, folder)) = folders.lock().pop() else {
+                    return;
+                };
+                let load = || self.load_one(&partition, &folder, &checkpoints, config_of);
+                let outcome = self.with_space(began, load);
+                let mut loaded = loaded.lock();
+                match outcome {
+                    Ok(Some(log)) => loaded.logs.push(log),
+                    Ok(None) => loaded.strays.push(folder),
+                    Err(error) => {
+                        loaded.failed.push(FailedLog {
+                            partition,
+                            dir: Arc::clone(&self.shared.path),
+                            error,
+                        });
                     }
-                });
+                }
             }
         });
         let mut loaded = loaded.into_inner();

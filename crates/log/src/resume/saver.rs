@@ -1,7 +1,10 @@
 //! The thread that saves the resume points of a directory. It is not the janitor, because a flush
 //! can take seconds, in which the logs grow.
 
+use std::ops::ControlFlow;
 use std::sync::{Arc, Weak};
+
+use strandline_env::Next;
 
 use crate::dir::DirShared;
 use crate::dir_log::{DirLog, PointRequest};
@@ -12,20 +15,25 @@ use crate::resume::file::NewPoints;
 /// share of the points in the written bytes.
 pub(crate) const MIN_GAIN: u64 = 8;
 
-/// Runs rounds until the directory stops.
-pub(crate) fn run(dir: &DirShared) {
+/// Returns the step that runs the next round. The steps end when the directory stops.
+pub(crate) fn step(dir: Arc<DirShared>) -> impl FnMut() -> Next {
     let mut has_lost_points = false;
-    while let Some(written) = dir.resume_schedule.wait_for_round() {
+    move || {
+        let written = match dir.resume_schedule.begin_round() {
+            ControlFlow::Continue(written) => written,
+            ControlFlow::Break(next) => return next,
+        };
         let mut logs: Vec<_> = written.iter().filter_map(Weak::upgrade).collect();
         if has_lost_points {
             logs.extend(dir.all_logs());
         }
         logs.sort_unstable_by_key(|log| log.number());
         logs.dedup_by_key(|log| log.number());
-        match save(dir, &logs, MIN_GAIN) {
+        match save(&dir, &logs, MIN_GAIN) {
             Ok(is_saved) => has_lost_points = !is_saved,
             Err(error) => dir.fail(error),
         }
+        Next::Step
     }
 }
 

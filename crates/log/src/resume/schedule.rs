@@ -2,12 +2,13 @@
 //!
 //! A log enters the schedule with a write, so an idle log costs nothing.
 
+use std::ops::ControlFlow;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
-use strandline_env::Clock;
+use parking_lot::Mutex;
+use strandline_env::{Clock, Next, Wakeup};
 
 use crate::dir_log::DirLog;
 
@@ -30,7 +31,7 @@ pub(crate) struct ResumeSchedule {
     /// The value of `new_bytes` at which the next round is due.
     round_bytes: AtomicU64,
     next: Mutex<NextRound>,
-    changed: Condvar,
+    pub(crate) changed: Wakeup,
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +51,7 @@ impl ResumeSchedule {
             new_bytes: AtomicU64::new(0),
             round_bytes: AtomicU64::new(MIN_ROUND_BYTES),
             next: Mutex::default(),
-            changed: Condvar::new(),
+            changed: Wakeup::default(),
         }
     }
 
@@ -60,7 +61,7 @@ impl ResumeSchedule {
         next.logs.push(log);
         if next.due.is_none() {
             next.due = Some(self.clock.instant() + MAX_DELAY);
-            self.changed.notify_one();
+            self.changed.wake();
         }
     }
 
@@ -71,35 +72,33 @@ impl ResumeSchedule {
         let round_bytes = self.round_bytes.load(Ordering::Acquire);
         if reaches(all_bytes, round_bytes) || reaches(log_bytes, MAX_LOG_BYTES) {
             self.next.lock().due = Some(self.clock.instant());
-            self.changed.notify_one();
+            self.changed.wake();
         }
     }
 
-    /// Waits until a round is due, and returns its logs. Returns `None` after [`ResumeSchedule::stop`].
-    pub(crate) fn wait_for_round(&self) -> Option<Vec<Weak<dyn DirLog>>> {
+    /// Returns the logs of the round that is due, or else what the saver must do.
+    pub(crate) fn begin_round(&self) -> ControlFlow<Next, Vec<Weak<dyn DirLog>>> {
         let mut next = self.next.lock();
-        while !next.is_stopped {
-            match next.due {
-                None => self.changed.wait(&mut next),
-                Some(due) if self.clock.instant() < due => {
-                    self.clock.wait_until(&self.changed, &mut next, due);
-                }
-                Some(_) => {
-                    next.due = None;
-                    next.earlier_bytes += self.new_bytes.swap(0, Ordering::AcqRel);
-                    let share = next.earlier_bytes / ROUND_DIVISOR;
-                    let round_bytes = share.clamp(MIN_ROUND_BYTES, MAX_ROUND_BYTES);
-                    self.round_bytes.store(round_bytes, Ordering::Release);
-                    return Some(std::mem::take(&mut next.logs));
-                }
-            }
+        if next.is_stopped {
+            return ControlFlow::Break(Next::End);
         }
-        None
+        if next
+            .due
+            .take_if(|due| *due <= self.clock.instant())
+            .is_none()
+        {
+            return ControlFlow::Break(Next::Wait(next.due));
+        }
+        next.earlier_bytes += self.new_bytes.swap(0, Ordering::AcqRel);
+        let share = next.earlier_bytes / ROUND_DIVISOR;
+        let round_bytes = share.clamp(MIN_ROUND_BYTES, MAX_ROUND_BYTES);
+        self.round_bytes.store(round_bytes, Ordering::Release);
+        ControlFlow::Continue(std::mem::take(&mut next.logs))
     }
 
     pub(crate) fn stop(&self) {
         self.next.lock().is_stopped = true;
-        self.changed.notify_all();
+        self.changed.wake();
     }
 }
 
@@ -124,7 +123,7 @@ mod tests {
         assert!(schedule.next.lock().due.is_some() && !schedule.is_due());
         schedule.count(0, 1);
         assert!(schedule.is_due());
-        assert_eq!(schedule.wait_for_round().unwrap().len(), 1);
+        assert_eq!(schedule.begin_round().continue_value().unwrap().len(), 1);
         assert_eq!(schedule.next.lock().due, None);
     }
 
@@ -132,12 +131,12 @@ mod tests {
     fn the_bytes_between_rounds_are_limited_per_log_and_in_total() {
         let schedule = ResumeSchedule::new(Clock::system());
         schedule.count(0, 1 << 40);
-        schedule.wait_for_round();
+        assert!(schedule.begin_round().is_continue());
         schedule.count(0, MAX_LOG_BYTES - 1);
         assert!(!schedule.is_due());
         schedule.count(MAX_LOG_BYTES - 1, 1);
         assert!(schedule.is_due());
-        schedule.wait_for_round();
+        assert!(schedule.begin_round().is_continue());
         for _ in 0..MAX_ROUND_BYTES >> 20 {
             assert!(!schedule.is_due());
             schedule.count(0, 1 << 20);

@@ -14,7 +14,7 @@ const MAX_BYTES: usize = 1 << 20;
 pub(super) async fn download(tokens: &TokenValidator) -> Result<String, String> {
     let url = tokens.key_set_url();
     let bytes = match url.strip_prefix("file://").or(url.strip_prefix("file:")) {
-        Some(path) => tokio::fs::read(path)
+        Some(path) => strandline_env::read_file(path)
             .await
             .map_err(|error| error.to_string())?,
         None => get(tokens).await?,

@@ -240,7 +240,7 @@ Err(error) => return Err(error),
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ReplayError> + Send + 'static,
 ) -> Result<T, ReplayError> {
-    tokio::task::spawn_blocking(work)
+    strandline_env::spawn_blocking(work)
         .await
         .map_err(|_| RecoveryError::Cancelled)?
 }

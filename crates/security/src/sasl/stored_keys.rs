@@ -6,22 +6,21 @@
 //! **Crash safety**: a rename replaces the file. **Consistency**: the caller must not run two saves at
 //! once. All methods block on the disk.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strandline_config::Secret;
+use strandline_env::files::{Draft, Readers, flush_parent};
 
 use crate::sasl::jwks::TokenKeys;
 
 /// The file of one listener.
 #[derive(Debug, Clone)]
 pub struct StoredKeys {
-    directory: PathBuf,
     path: PathBuf,
     url: Secret,
 }
@@ -31,7 +30,6 @@ impl StoredKeys {
     pub fn new(directory: &Path, listener: &str, url: &str) -> Self {
         let name = listener.replace(['/', '\0'], "_");
         Self {
-            directory: directory.to_owned(),
             path: directory.join(format!("oauth-{name}.keys")),
             url: url.to_owned().into(),
         }
@@ -70,16 +68,13 @@ impl StoredKeys {
         if fs::read(&self.path).is_ok_and(|stored| stored == contents) {
             return Ok(());
         }
-        let unfinished = self.path.with_extension("new");
-        let replaced =
-            write(&unfinished, &contents).and_then(|()| fs::rename(&unfinished, &self.path));
+        let draft = Draft::write(self.path.with_extension("new"), &contents, Readers::Owner);
+        let replaced = draft.and_then(|draft| draft.flushed()?.rename_to(&self.path));
         if replaced.is_err() {
             // The caller reports the first error, and retries.
             let _ = fs::remove_file(&self.path);
-            let _ = fs::remove_file(&unfinished);
         }
-        let synced = File::open(&self.directory).and_then(|directory| directory.sync_all());
-        replaced.and(synced)
+        replaced.and(flush_parent(&self.path))
     }
 
     fn contents_for(&self, key_set: &str) -> Vec<u8> {
@@ -87,14 +82,6 @@ impl StoredKeys {
         let hash = STANDARD.encode(digest(&SHA256, hashed.as_bytes()));
         format!("{hash}\n{key_set}").into_bytes()
     }
-}
-
-fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
-    let mut options = File::options();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(path)?;
-    file.write_all(contents)?;
-    file.sync_all()
 }
 
 #[cfg(test)]

@@ -64,7 +64,8 @@ impl Store {
         let open = async || {
             let shared = Arc::clone(&self.shared);
             let options = self.options.clone();
-            let opened = tokio::task::spawn_blocking(move || shared.another_client(options)).await;
+            let opened =
+                strandline_env::spawn_blocking(move || shared.another_client(options)).await;
             opened
                 .map_err(|error| error.to_string())?
                 .map_err(|error| error.to_string())

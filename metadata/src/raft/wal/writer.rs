@@ -9,11 +9,10 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex};
-use strandline_env::Clock;
+use parking_lot::Mutex;
+use strandline_env::{Clock, Next, Wakeup, Worker};
 
 use crate::error::OpenError;
 use crate::raft::wal::file::{FileHeader, LOG_MAGIC, log_path, sync_dir};
@@ -65,7 +64,7 @@ struct Queue {
 
 struct Shared {
     queue: Mutex<Queue>,
-    wake: Condvar,
+    wakeup: Wakeup,
     written: AtomicU64,
     /// Counts the starts and the ends of groups of jobs, so it is odd during a group.
     steps: AtomicU64,
@@ -102,7 +101,7 @@ fn is_disk_full(error: &io::Error) -> bool {
 /// and the controller handles one request at a time.
 pub(crate) struct Wal {
     shared: Arc<Shared>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    thread: Mutex<Option<Worker>>,
 }
 
 impl std::fmt::Debug for Wal {
@@ -130,7 +129,7 @@ impl Wal {
                 jobs: Vec::new(),
                 stopped: false,
             }),
-            wake: Condvar::new(),
+            wakeup: Wakeup::default(),
             written: AtomicU64::new(synced),
             steps: AtomicU64::default(),
             clock: Clock::system(),
@@ -146,10 +145,15 @@ impl Wal {
             last: synced,
         };
         let theirs = Arc::clone(&shared);
-        let thread = std::thread::Builder::new()
-            .name("metadata-log".to_owned())
-            .spawn(move || run(&theirs, &mut writer))
-            .map_err(OpenError::io("start a thread for", dir))?;
+        let mut failure = None;
+        let step = move || step(&theirs, &mut writer, &mut failure);
+        let thread = Worker::start(
+            "metadata-log",
+            shared.clock.clone(),
+            shared.wakeup.clone(),
+            step,
+        )
+        .map_err(OpenError::io("start a thread for", dir))?;
         Ok(Self {
             shared,
             thread: Mutex::new(Some(thread)),
@@ -189,7 +193,7 @@ impl Wal {
             return;
         }
         queue.jobs.extend(jobs);
-        self.shared.wake.notify_one();
+        self.shared.wakeup.wake();
     }
 
     /// Returns the sequence number of the last written frame, which may not be synced yet.
@@ -205,11 +209,9 @@ impl Wal {
     /// Finishes the queued jobs, syncs the log, and blocks until the thread exits.
     pub(crate) fn stop(&self) {
         self.shared.queue.lock().stopped = true;
-        self.shared.wake.notify_one();
-        if let Some(thread) = self.thread.lock().take()
-            && thread.join().is_err()
-        {
-            tracing::error!("the writer of the metadata log panicked");
+        self.shared.wakeup.wake();
+        if let Some(thread) = self.thread.lock().take() {
+            thread.join();
         }
     }
 }
@@ -220,35 +222,34 @@ impl Drop for Wal {
     }
 }
 
-fn run(shared: &Shared, writer: &mut Writer) {
-    let mut failure: Option<io::Error> = None;
-    loop {
-        let mut queue = shared.queue.lock();
-        while queue.jobs.is_empty() && !queue.stopped {
-            shared.wake.wait(&mut queue);
-        }
-        let jobs = std::mem::take(&mut queue.jobs);
-        drop(queue);
-        if jobs.is_empty() {
-            break;
-        }
-        // After a failure the file content is unknown, so all later jobs must fail.
-        if let Some(error) = &failure {
-            jobs.into_iter().for_each(|job| fail(job, error));
-            continue;
-        }
-        shared.steps.fetch_add(1, Ordering::Relaxed);
-        failure = writer.run_group(jobs, shared).err();
-        shared.steps.fetch_add(1, Ordering::Relaxed);
-        if let Some(error) = &failure {
-            tracing::error!(%error, dir = %writer.dir.display(), "cannot write the metadata log: all further writes fail; check the disk and restart this node");
-        }
+/// Runs the queued jobs as one group. `failure` keeps the first error.
+fn step(shared: &Shared, writer: &mut Writer, failure: &mut Option<io::Error>) -> Next {
+    let mut queue = shared.queue.lock();
+    if queue.jobs.is_empty() && !queue.stopped {
+        return Next::Wait(None);
     }
-    if failure.is_none()
-        && let Err(error) = writer.sync()
-    {
-        tracing::error!(%error, dir = %writer.dir.display(), "cannot sync the metadata log during shutdown");
+    let jobs = std::mem::take(&mut queue.jobs);
+    drop(queue);
+    if jobs.is_empty() {
+        if failure.is_none()
+            && let Err(error) = writer.sync()
+        {
+            tracing::error!(%error, dir = %writer.dir.display(), "cannot sync the metadata log during shutdown");
+        }
+        return Next::End;
     }
+    // After a failure the file content is unknown, so all later jobs must fail.
+    if let Some(error) = failure {
+        jobs.into_iter().for_each(|job| fail(job, error));
+        return Next::Step;
+    }
+    shared.steps.fetch_add(1, Ordering::Relaxed);
+    *failure = writer.run_group(jobs, shared).err();
+    shared.steps.fetch_add(1, Ordering::Relaxed);
+    if let Some(error) = failure {
+        tracing::error!(%error, dir = %writer.dir.display(), "cannot write the metadata log: all further writes fail; check the disk and restart this node");
+    }
+    Next::Step
 }
 
 fn fail(job: Job, error: &io::Error) {
@@ -432,7 +433,7 @@ mod tests {
                 jobs: Vec::new(),
                 stopped: false,
             }),
-            wake: Condvar::new(),
+            wakeup: Wakeup::default(),
             written: AtomicU64::new(0),
             clock: Clock::system(),
         }

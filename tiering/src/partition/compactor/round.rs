@@ -120,7 +120,7 @@ impl<'a> Round<'a> {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, TieringError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = strandline_env::spawn_blocking(work).await;
     done.map_err(|_| TieringError::Cancelled)?
         .map_err(TieringError::Scratch)
 }

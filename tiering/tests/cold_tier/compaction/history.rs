@@ -157,7 +157,7 @@ impl World {
             .compact(Offset::MAX, &options, &|| true, epoch, now_ms);
         let current = async {
             for _ in 0..self.random.below(40) {
-                tokio::task::spawn_blocking(|| ()).await.unwrap();
+                strandline_env::spawn_blocking(|| ()).await.unwrap();
             }
             self.round().await;
         };

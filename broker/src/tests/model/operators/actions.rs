@@ -316,7 +316,7 @@ impl Operator {
             .into_iter()
             .map(|setting| format!("--set={setting}"));
         let command = CommandLine::parse_from(words.chain(settings)).command;
-        let exit = tokio::task::spawn_blocking(|| strandline_commands::run(command));
+        let exit = strandline_env::spawn_blocking(|| strandline_commands::run(command));
         assert_eq!(exit.await.unwrap(), ExitCode::SUCCESS);
     }
 

@@ -146,7 +146,7 @@ async fn assume(role: &Role, base: Credentials, config: &SdkConfig) -> Result<Cr
 }
 
 async fn read_token(path: &str) -> std::io::Result<String> {
-    let bytes = tokio::fs::read(path).await?;
+    let bytes = strandline_env::read_file(path).await?;
     Ok(strandline_env::text::read(&*bytes)?.trim().to_owned())
 }
 

@@ -67,7 +67,7 @@ impl Clients {
             let transport = self.transport.clone();
             let options = transport.options.clone().with_allow_http(is_plain);
             // A new client reads the system's authorities.
-            let connected = tokio::task::spawn_blocking(move || transport.connect(&options));
+            let connected = strandline_env::spawn_blocking(move || transport.connect(&options));
             Ok::<_, Cause>(connected.await??)
         };
         client.get_or_try_init(connect).await

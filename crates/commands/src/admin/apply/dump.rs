@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 use strandline_client::Router;
+use strandline_env::files::{Draft, Readers};
 use strandline_node::text::{printable, setting};
 use strandline_types::{Acl, PatternType, ResourceType};
 
@@ -101,8 +102,8 @@ fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
         ));
     }
     let partial = path.with_added_extension("partial");
-    std::fs::write(&partial, text)?;
-    std::fs::rename(partial, path)
+    let draft = Draft::write(partial, text.as_bytes(), Readers::All)?;
+    draft.rename_to(&path).map(drop)
 }
 
 async fn omissions(router: &Router, live: &Live, only: &[Section]) -> Vec<String> {

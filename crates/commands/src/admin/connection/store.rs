@@ -2,10 +2,12 @@
 //!
 //! **Crash safety**: a file is replaced by a rename. Only its owner can ever read it.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+
+use strandline_env::files::{Draft, Readers};
 
 use crate::admin::connection::source::Source;
 use crate::admin::error::AdminError;
@@ -101,19 +103,10 @@ fn write(path: &Path, text: &str) -> Result<(), AdminError> {
             .recursive(true)
             .mode(0o700)
             .create(&folder)?;
-        let mut file = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&draft)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, path)
+        let draft = Draft::write(draft, text.as_bytes(), Readers::Owner)?;
+        draft.flushed()?.rename_to(path).map(drop)
     };
-    steps().map_err(|error| {
-        let _ = fs::remove_file(&draft);
-        failure(path, &error)
-    })
+    steps().map_err(|error| failure(path, &error))
 }
 
 fn optional<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, AdminError> {

@@ -66,7 +66,7 @@ pub(crate) async fn set_password(call: Call) -> Result<Response> {
         let mechanism = hashing.mechanism;
         let name = name.clone();
         let password = password.clone();
-        let request = tokio::task::spawn_blocking(move || {
+        let request = strandline_env::spawn_blocking(move || {
             users::upsertion(&name, &password, &hashing, ChangeOptions::default())
         });
         let result = users::alter(&call.client, &request.await.map_err(unavailable)?).await;
