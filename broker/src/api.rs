@@ -208,6 +208,10 @@ impl Broker {
             let outcome = slot.map_err(unavailable)?.outcome().await;
             let request = served(started_ms, bytes_in, &outcome);
             usage.count_request(api, request, self.clock.monotonic_ms());
+            if self.listeners.are_closed() {
+                // The final cut may lack what this request has written.
+                return Err(unavailable("the broker is stopping"));
+            }
             delegated::collect(self, outcome).await
         })
     }

@@ -101,12 +101,9 @@ async fn summarise_omitted_lines() -> std::convert::Infallible {
 
 async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     let mut stop = std::pin::pin!(stop_signal());
-    let node = tokio::select! {
-        node = Node::start(Clock::system(), config, start) => node?,
-        () = &mut stop => {
-            tracing::info!("stopped during startup");
-            return Ok(());
-        }
+    let Some(node) = Node::start(Clock::system(), config, start, &mut stop).await? else {
+        tracing::info!("stopped during startup");
+        return Ok(());
     };
     node.run(stop).await
 }

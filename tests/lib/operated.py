@@ -107,14 +107,14 @@ class Operated:
     """Nodes with a directory as their bucket. Each topic has one partition. Without node ids, a method acts on all nodes."""
 
     def __init__(self, size: int = 3, settings: Settings | None = None, **layout: object) -> None:
-        """`layout` takes the `hosts`, `roles` and `env` of a `Cluster`."""
+        """`layout` takes the `hosts`, `roles` and `env` of a `Cluster`. One node without `roles` is standalone."""
         layout.setdefault("env", S3Server.environment())
         with CHOOSING_PORTS:
             self.cluster = Cluster(size, {**SHORT_WAITS, **RACK_AWARE, **(settings or {})}, **layout)
         self.nodes: dict[int, Node] = self.cluster.brokers
         for number, node in self.nodes.items():
             node.settings["broker.rack"] = f"rack-{number}"
-            if size == 1:
+            if size == 1 and "roles" not in layout:
                 node.settings.update(SINGLE_NODE, listeners=f"PLAINTEXT://{node.bootstrap}")
 
     def __enter__(self) -> Self:

@@ -1,10 +1,13 @@
 """A planned move loses nothing, no cut silently replaces a better one (H-4), and erased values leave the catalogue."""
 
+import contextlib
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, QUICKLY_COMPACTED, eventually, numbered, succeeded
+import wire
+from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, QUICKLY_COMPACTED, batch_of, eventually, numbered, succeeded
 
 # No periodic cut falls within a test. A rebuild does not wait for the heartbeat after a clean stop.
 RARE_CUTS = {"strandline.recovery.interval.ms": 3_600_000}
@@ -53,6 +56,31 @@ def test_a_single_node_takes_a_cut_at_a_clean_stop(operate):
     site.rebuild()
     assert {topic: site.read(topic) for topic in written} == written
     assert site.committed("readers", "recent") == 7
+
+
+@pytest.mark.parametrize("layout", [{}, {"roles": {1: "broker,controller"}}], ids=["standalone", "quorum"])
+def test_the_final_cut_has_what_a_running_producer_got_acknowledged(operate, layout):
+    site = operate(1, RARE_CUTS, **layout).start()
+    site.create("recent")
+    written = site.write("recent", numbered("first", 1))
+
+    def produce():
+        records = numbered("next", 1)
+        with contextlib.suppress(wire.Closed, ConnectionError), wire.Connection(site.bootstrap) as connection:
+            while True:
+                error, offset, _ = wire.produce(connection, "recent", 0, batch_of(records))
+                if not error:
+                    written[offset] = records[0]
+
+    with ThreadPoolExecutor() as pool:
+        producer = pool.submit(produce)
+        try:
+            eventually(lambda: len(written) > 100, "a running producer")
+        finally:
+            site.stop(1)
+    producer.result()
+    site.rebuild()
+    assert written.keys() - site.read("recent").keys() == set()
 
 
 def kept_cuts(site):

@@ -74,7 +74,7 @@ impl<'a> OpenedNode<'a> {
             node_id: self.node_id,
             metadata: self.metadata.clone(),
             authorization: Arc::clone(&security.authorization),
-            listeners: OpenListeners::new(Arc::clone(network), tasks.clone(), shutdown.clone()),
+            listeners: OpenListeners::new(Arc::clone(network), tasks.clone(), &shutdown),
             changing: Mutex::default(),
         });
         let listen = async {

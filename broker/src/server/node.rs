@@ -32,12 +32,14 @@ pub(crate) struct BrokerNode {
 }
 
 impl Node {
-    /// This may wait a long time for the quorum. Cancelling it is equivalent to a crash.
+    /// This may wait a long time for the quorum. Returns `None` if `stop` completes before a client can
+    /// connect, which is equivalent to a crash.
     pub(crate) async fn start(
         clock: Clock,
         config: BrokerConfig,
         start: Start,
-    ) -> Result<Self, ServerError> {
+        stop: impl Future<Output = ()>,
+    ) -> Result<Option<Self>, ServerError> {
         let started = clock.instant();
         let shutdown = Shutdown::new();
         let tasks = Tasks::new();
@@ -59,7 +61,10 @@ impl Node {
                 tasks,
                 shutdown,
             };
-            return Ok(Self::Controller(Box::new(parts.start(&registry).await?)));
+            return tokio::select! {
+                started = parts.start(&registry) => Ok(Some(Self::Controller(Box::new(started?)))),
+                () = stop => Ok(None),
+            };
         }
         let sockets = Sockets {
             clients: &clients,
@@ -83,6 +88,7 @@ impl Node {
         let broker = tokio::select! {
             broker = opened => broker?,
             never = hanging_disks::log(&config, &clock) => never,
+            () = stop => return Ok(None),
         };
         http.set_audit(&broker.authorization.audit);
         let console = start_tasks(&broker, &registry, &shutdown);
@@ -97,12 +103,12 @@ impl Node {
             Arc::clone(broker.links()),
         );
         http.set_node(&checked);
-        Ok(Self::Broker(BrokerNode {
+        Ok(Some(Self::Broker(BrokerNode {
             broker,
             checked,
             http,
             shutdown,
-        }))
+        })))
     }
 
     /// Serves until `stop` completes or a fatal error occurs, and then shuts down.

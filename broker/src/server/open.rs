@@ -185,7 +185,7 @@ pub(crate) async fn open(
         followed: Followed::default(),
         leaving_brokers: LeavingBrokers::default(),
         sessions: fetch_sessions(&config),
-        listeners: OpenListeners::new(Arc::clone(&network), host.tasks.clone(), shutdown.clone()),
+        listeners: OpenListeners::new(Arc::clone(&network), host.tasks.clone(), shutdown),
         network,
         metrics,
         io: host.io,

@@ -40,9 +40,8 @@ pub(super) async fn finish(broker: &Arc<Broker>, shutdown: &Shutdown, is_healthy
     };
     shutdown.cancel();
     if is_healthy && !broker.config.get().is_in_cluster() {
-        // No connection remains, so the cut has every acknowledged record.
         broker.tasks.stop().await;
-        export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
+        take_final_cut(broker).await;
     }
     let config = broker.config.get();
     tokio::select! {
@@ -51,6 +50,12 @@ pub(super) async fn finish(broker: &Arc<Broker>, shutdown: &Shutdown, is_healthy
     }
     finish_log();
     tracing::info!("stopped");
+}
+
+/// The clients go first, so that the cut has every acknowledged record.
+async fn take_final_cut(broker: &Broker) {
+    broker.listeners.close().await;
+    export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
 }
 
 /// Serves until a stop signal or a fatal error, and then moves the leaderships to other brokers.
@@ -83,7 +88,7 @@ pub(super) async fn run_until_stopped(
         && config.is_in_cluster()
         && broker.metadata.image().cluster().brokers().count() == 1
     {
-        export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
+        take_final_cut(broker).await;
     }
     if !matches!(
         failure,

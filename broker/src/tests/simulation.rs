@@ -117,7 +117,8 @@ async fn history() {
     let mut config = broker_config(SETTINGS.into_iter().chain([&*data])).unwrap();
     // No setting allows this store.
     config.store_url = "memory:".to_owned();
-    let node = Node::start(clock, config, Start::Plain).await.unwrap();
+    let node = Node::start(clock, config, Start::Plain, std::future::pending());
+    let node = node.await.unwrap().unwrap();
     let Node::Broker(running) = &node else {
         panic!("the node is no broker");
     };

@@ -45,9 +45,9 @@ impl Draft {
         };
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(true);
-        let file = options.mode(mode).open(&path)?;
         let is_renamed = false;
         let name = DraftName { path, is_renamed };
+        let file = options.mode(mode).open(&name.path)?;
         (&file).write_all(content)?;
         Ok(Self { file, name })
     }

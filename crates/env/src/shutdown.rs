@@ -12,6 +12,11 @@ impl Shutdown {
         Self::default()
     }
 
+    /// Returns a signal that is set with this one, and that can also be set alone.
+    pub fn child(&self) -> Self {
+        Self(self.0.child_token())
+    }
+
     /// Sets the signal. Further calls have no effect.
     pub fn cancel(&self) {
         self.0.cancel();

@@ -36,6 +36,8 @@ struct Connection<S: Service> {
     transport: Transport,
     client: ClientConnection,
     input: Input<S>,
+    /// On another thread, the connection outlives its task for a moment.
+    _serving: tokio::sync::watch::Receiver<()>,
 }
 
 /// Serves a connection until either side ends it.
@@ -51,6 +53,7 @@ pub(crate) async fn serve<S: Service>(
         input: Input::new(logged_in, |greeting| service.open(&client, greeting, task)),
         transport,
         client,
+        _serving: network.serving.subscribe(),
     });
     loop {
         match connection.serve_here(network, service).await {

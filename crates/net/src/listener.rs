@@ -104,7 +104,9 @@ fn start<S: Service>(
     let shutdown = shutdown.clone();
     let task = ConnectionTask::default();
     let own_task = Arc::clone(&task);
+    let serving = network.serving.subscribe();
     let spawned = strandline_env::spawn("serve a connection", async move {
+        let _serving = serving;
         let identified = shutdown.run_until(accepted.identify(&network, &*service));
         let Some(Some(Accepted {
             socket,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use strandline_config::LiveConfig;
 use strandline_env::{Background, Buffer, BufferPool, Clock, EventLoop, Pool};
 use strandline_security::{AuditLog, SaslMetrics, ScramUsers, TlsContexts};
+use tokio::sync::watch;
 
 use crate::connection_count::ConnectionCount;
 use crate::connection_rates::ConnectionRates;
@@ -49,6 +50,8 @@ pub struct Network {
     /// Serves the connections that carry only small produce and fetch requests.
     pub event_loop: EventLoop,
     pub(crate) connections: Arc<ConnectionCount>,
+    /// Whatever may still answer a client holds one of its receivers.
+    pub(crate) serving: watch::Sender<()>,
     pub(crate) rates: ConnectionRates,
     pub(crate) metrics: NetworkMetrics,
     pub(crate) produces: ProduceCount,
@@ -77,6 +80,7 @@ impl Network {
                 clock.clone(),
             ),
             connections: Arc::new(ConnectionCount::new(handles)),
+            serving: watch::Sender::new(()),
             tls: security.tls,
             scram: security.scram,
             sasl_metrics: security.sasl_metrics,

@@ -104,21 +104,32 @@ pub struct OpenListeners {
     /// Held while listeners are opened or closed, so that two changes do not overlap.
     changing: tokio::sync::Mutex<()>,
     network: Arc<Network>,
-    /// The broker's shutdown signal.
+    /// Stops all listeners. The broker's shutdown signal sets it too.
     shutdown: Shutdown,
     tasks: Tasks,
 }
 
 impl OpenListeners {
     /// Creates an empty set of listeners.
-    pub fn new(network: Arc<Network>, tasks: Tasks, shutdown: Shutdown) -> Self {
+    pub fn new(network: Arc<Network>, tasks: Tasks, shutdown: &Shutdown) -> Self {
         Self {
             all: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             network,
-            shutdown,
+            shutdown: shutdown.child(),
             tasks,
         }
+    }
+
+    /// Closes all listeners for good, and waits until no client can get a further response.
+    pub async fn close(&self) {
+        self.shutdown.cancel();
+        self.network.serving.closed().await;
+    }
+
+    /// Returns `true` once [`OpenListeners::close`] has begun.
+    pub fn are_closed(&self) -> bool {
+        self.shutdown.is_cancelled()
     }
 
     /// Returns `true` if at least one listener is open.
@@ -311,7 +322,7 @@ impl OpenListeners {
         protocol: SecurityProtocol,
         advertised: (String, u16),
     ) {
-        let stop = Shutdown::new();
+        let stop = self.shutdown.child();
         let name = Arc::clone(&socket.name);
         let bound = socket.bound;
         if let Some(sasl) = &phases.sasl {
@@ -324,7 +335,6 @@ impl OpenListeners {
         let phases = Arc::new(phases);
         self.close_ended_logins(&phases, &stop);
         let of_connections = Arc::clone(&phases);
-        let shutdown = self.shutdown.clone();
         let (accepts, accepting) = oneshot::channel();
         self.tasks.spawn("accept connections", async move {
             let accept = listener::accept(
@@ -333,11 +343,9 @@ impl OpenListeners {
                 of_connections,
                 network,
                 service,
-                stopped.clone(),
+                stopped,
             );
-            if shutdown.run_until(accept).await.is_none() {
-                stopped.cancel();
-            }
+            accept.await;
             drop::<oneshot::Sender<()>>(accepts);
         });
         let open = OpenListener {

@@ -86,7 +86,7 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
         },
         io,
     ));
-    let listeners = OpenListeners::new(Arc::clone(&network), Tasks::new(), Shutdown::new());
+    let listeners = OpenListeners::new(Arc::clone(&network), Tasks::new(), &Shutdown::new());
     listeners
         .follow_settings(&Arc::new(service), Vec::new())
         .await;
