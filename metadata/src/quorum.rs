@@ -251,7 +251,12 @@ impl Quorum {
             {
                 quorum.attach_log_ends(election).await;
             }
-            let _deciding = deciding.lock_owned().await;
+            let turn = deciding.lock_owned();
+            let clock = &quorum.peers.clock;
+            let _deciding = quorum
+                .sessions
+                .queue(&request, &quorum.node.image(), clock, turn)
+                .await;
             let Leadership::Here(leader) = quorum.node.leadership() else {
                 return Err(RequestError::NotController);
             };

@@ -228,6 +228,20 @@ async fn create(metadata: &Metadata, name: &str) -> Result<(), RequestError> {
     metadata.create_topics(request).await?.remove(0).map(drop)
 }
 
+fn slow_creation(name: &str, ms: u32) -> CreateTopics {
+    let topic = NewTopic {
+        name: name.to_owned(),
+        num_partitions: 1,
+        replication_factor: 1,
+        configs: vec![(DELAY.to_owned(), Some(ms.to_string()))],
+        ..NewTopic::default()
+    };
+    CreateTopics {
+        topics: vec![topic],
+        ..CreateTopics::default()
+    }
+}
+
 /// Waits until every node has `count` topics.
 async fn wait_for_topics(nodes: &BTreeMap<i32, Node>, count: usize) {
     for node in nodes.values() {
@@ -361,17 +375,7 @@ async fn a_decision_that_outlasts_the_session_fences_no_broker() {
     let metadata = &nodes[&id].metadata;
     let epoch = cluster.try_register(metadata, id).await.unwrap();
     let beat = async || metadata.heartbeat(BrokerId(id), epoch).await.unwrap();
-    let slow = NewTopic {
-        name: "slow".to_owned(),
-        num_partitions: 1,
-        replication_factor: 1,
-        configs: vec![(DELAY.to_owned(), Some("6000".to_owned()))],
-        ..NewTopic::default()
-    };
-    let request = CreateTopics {
-        topics: vec![slow],
-        ..CreateTopics::default()
-    };
+    let request = slow_creation("slow", 6000);
     let heartbeats = async {
         while metadata.image().topics().is_empty() {
             beat().await;
@@ -386,6 +390,31 @@ async fn a_decision_that_outlasts_the_session_fences_no_broker() {
     let image = metadata.image();
     let topic = image.topics().by_name("slow").unwrap();
     assert_eq!(topic.partition(0).unwrap().leader_epoch, 0);
+    for (_, node) in nodes {
+        node.stop().await;
+    }
+}
+
+//
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_queue_of_slow_decisions_does_not_protect_a_silent_broker() {
+    let mut cluster = Cluster::new();
+    cluster.session_timeout = Duration::from_secs(3);
+    let nodes = cluster.start_all().await;
+    let leader = nodes[&1].metadata.describe_quorum().await.leader.unwrap().0;
+    let metadata = &nodes[&leader].metadata;
+    cluster.register(metadata, 9).await;
+    let mut decisions = 0;
+    while metadata.image().cluster().unfenced_brokers().count() > 0 {
+        decisions += 1;
+        assert!(
+            decisions <= 5,
+            "the session has lasted for {decisions} decisions"
+        );
+        let _ = metadata
+            .create_topics(slow_creation(&decisions.to_string(), 2000))
+            .await;
+    }
     for (_, node) in nodes {
         node.stop().await;
     }

@@ -93,8 +93,6 @@ impl Quorum {
         let mut steady_since = since;
         loop {
             clock.tick(timeout.min(CHECK_INTERVAL)).await;
-            // Heartbeats wait for a long decision too, so that time must count as a gap.
-            drop(self.deciding.lock().await);
             if self.node.confirm_leadership(None).await.is_err() {
                 continue;
             }
@@ -111,6 +109,9 @@ impl Quorum {
                 .filter(|broker| is_watched(broker.id))
             {
                 self.sessions.extend(broker.id, since, previous..confirmed);
+                if self.sessions.has_queued_heartbeat(broker.id) {
+                    continue;
+                }
                 let heard = self.sessions.last_heard(broker.id, since);
                 let overdue = heard + timeout / 2;
                 if confirmed <= overdue {

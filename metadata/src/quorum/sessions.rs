@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strandline_env::Clock;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -44,8 +45,10 @@ pub(crate) struct Sessions {
     /// Nodes whose last connection ended.
     pub(super) disconnected: Mutex<Vec<BrokerId>>,
     pub(super) on_disconnect: Notify,
-    /// The new start time of each session timeout that [`Sessions::extend`] has postponed.
+    /// The new start time of each session timeout that was postponed.
     extended: Mutex<HashMap<BrokerId, Instant>>,
+    /// The sender of each heartbeat that waits for its turn.
+    queued: Mutex<Vec<BrokerId>>,
     /// The brokers that got a whole new session after their last contact.
     renewed: Mutex<HashSet<BrokerId>>,
     /// The time of each node's last message.
@@ -106,6 +109,40 @@ impl Sessions {
             self.record_ends(report.id, report.epoch, report.ends.clone());
             report.known = self.log_ends();
         }
+    }
+
+    /// Waits for a request's turn. A broker sends no heartbeat while its last one waits, so its
+    /// session runs from the end of that wait.
+    pub(super) async fn queue<T>(
+        &self,
+        request: &AnyRequest,
+        image: &Image,
+        clock: &Clock,
+        turn: impl Future<Output = T>,
+    ) -> T {
+        let id = match *request {
+            AnyRequest::Heartbeat(Heartbeat { id, epoch })
+                if image
+                    .cluster()
+                    .broker(id)
+                    .is_some_and(|broker| broker.epoch == epoch) =>
+            {
+                id
+            }
+            _ => return turn.await,
+        };
+        self.queued.lock().push(id);
+        let turn = turn.await;
+        self.extended.lock().insert(id, clock.instant());
+        let mut queued = self.queued.lock();
+        if let Some(at) = queued.iter().position(|sender| *sender == id) {
+            queued.swap_remove(at);
+        }
+        turn
+    }
+
+    pub(super) fn has_queued_heartbeat(&self, id: BrokerId) -> bool {
+        self.queued.lock().contains(&id)
     }
 
     /// Replaces a broker's log ends, and counts how often it has repeated each.
@@ -188,8 +225,8 @@ impl Sessions {
         latest.unwrap_or(began).max(began)
     }
 
-    /// Postpones a broker's session timeout if the controller itself was frozen, cut off or busy,
-    /// and so could not receive or answer heartbeats.
+    /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
+    /// could not receive heartbeats.
     ///
     /// `gap` is the time between two confirmations of the controller's leadership. After the first
     /// long gap, the broker gets a whole session, because its connection needs time to recover. Of
