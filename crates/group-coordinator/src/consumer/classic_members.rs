@@ -49,7 +49,9 @@ pub(crate) fn classic_join(
         }
         request.member_id.as_str().into()
     };
-    admit(group, context, &id, instance_id).map_err(|rejection| rejection.error)?;
+    let has_room = group.check_subscription(&id, &details.subscription);
+    let admitted = has_room.and_then(|()| admit(group, context, &id, instance_id));
+    admitted.map_err(|rejection| rejection.error)?;
     let has_new_subscription =
         group.update_member(&id, details, None, request.reason.as_deref(), context);
     group.update_target(context);

@@ -103,7 +103,11 @@ pub(crate) fn heartbeat(
     if request.member_epoch < 0 {
         return leave(group, context, request);
     }
-    group.check_subscription(&request)?;
+    let is_full = request.rebalance_timeout_ms.is_some()
+        && (request.topic_names.is_some() || request.topic_regex.is_some())
+        && request.owned.is_some();
+    let subscription = subscription_of(group, &mut request);
+    group.check_subscription(&request.member_id, &subscription)?;
     let instance_id = request.instance_id.as_deref();
     let id = match request.member_epoch {
         0 => join(group, context, &request)?,
@@ -113,12 +117,9 @@ pub(crate) fn heartbeat(
             Arc::clone(&member.id)
         }
     };
-    let is_full = request.rebalance_timeout_ms.is_some()
-        && (request.topic_names.is_some() || request.topic_regex.is_some())
-        && request.owned.is_some();
     let owned = request.owned.take();
     let matched = request.matched.take();
-    let details = updated(&group.member(&id, None)?.details, request);
+    let details = updated(&group.member(&id, None)?.details, subscription, request);
     let has_new_subscription = group.update_member(&id, details, matched, None, context);
     group.update_target(context);
     let is_changed = group.reconcile(&id, owned.as_ref(), has_new_subscription, context);
@@ -193,28 +194,38 @@ pub(super) fn admit(
     Ok(())
 }
 
-fn updated(old: &Details, request: ConsumerHeartbeatRequest) -> Details {
+/// Takes the names and the expression from a heartbeat, and returns the member's subscription with them.
+fn subscription_of(
+    group: &ConsumerGroup,
+    request: &mut ConsumerHeartbeatRequest,
+) -> Arc<Subscription> {
     // A joining member sends its whole subscription, so nothing of an earlier one remains.
-    let none = Subscription::default();
-    let kept = match request.member_epoch {
-        0 => &none,
-        _ => &*old.subscription,
-    };
+    let member = (group.members.get(&*request.member_id)).filter(|_| request.member_epoch != 0);
+    let kept = member.map_or_else(Arc::default, |member| {
+        Arc::clone(&member.details.subscription)
+    });
     let is_same_viewer = kept.regex.is_empty() || kept.viewer == request.viewer;
-    let subscription = match (request.topic_names, request.topic_regex) {
-        (None, None) if is_same_viewer => Arc::clone(&old.subscription),
+    match (request.topic_names.take(), request.topic_regex.take()) {
+        (None, None) if is_same_viewer => kept,
         (names, regex) => {
             let regex = regex.unwrap_or_else(|| kept.regex.clone());
             Arc::new(Subscription {
                 names: names.unwrap_or_else(|| kept.names.clone()),
                 viewer: match regex.is_empty() {
                     true => String::new(),
-                    false => request.viewer,
+                    false => request.viewer.clone(),
                 },
                 regex,
             })
         }
-    };
+    }
+}
+
+fn updated(
+    old: &Details,
+    subscription: Arc<Subscription>,
+    request: ConsumerHeartbeatRequest,
+) -> Details {
     Details {
         instance_id: None,
         rack_id: request.rack_id.or_else(|| old.rack_id.clone()),

@@ -10,7 +10,7 @@ use strandline_types::TopicId;
 
 use super::assignor::Assignor;
 use super::group::ConsumerGroup;
-use super::messages::{ConsumerHeartbeatRequest, MatchedTopics, Rejection};
+use super::messages::{MatchedTopics, Rejection};
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::consumer::assignor::problem::{Problem, Subscriber};
@@ -124,23 +124,22 @@ impl ConsumerGroup {
         distinct(subscriptions.flat_map(|subscription| self.topics_of(subscription)))
     }
 
-    /// Fails if the heartbeat brings a subscription that no member has, and the group has no room for it.
-    pub(super) fn check_subscription(
-        &self,
-        request: &ConsumerHeartbeatRequest,
-    ) -> Result<(), Rejection> {
-        let mut known = self.subscriptions.keys();
-        let sizes = known.clone().map(|subscription| {
-            subscription.names.len() + self.matched(subscription).map_or(0, BTreeSet::len)
-        });
-        let is_same = |known: &Arc<Subscription>| {
-            (request.topic_names.as_ref()).is_none_or(|names| *names == known.names)
-                && (request.topic_regex.as_ref()).is_none_or(|regex| *regex == known.regex)
-        };
-        match known.any(is_same) {
-            true => Ok(()),
-            false => check_room(sizes),
+    /// Fails if no member has this subscription, and the group has no room for it in place of the
+    /// member's old one.
+    pub(super) fn check_subscription(&self, id: &str, new: &Subscription) -> Result<(), Rejection> {
+        let old = self
+            .members
+            .get(id)
+            .map(|member| &*member.details.subscription);
+        if old.is_some_and(|old| std::ptr::eq(old, new)) || self.subscriptions.contains_key(new) {
+            return Ok(());
         }
+        let staying = (self.subscriptions.iter())
+            .filter(|(known, members)| **members > 1 || old != Some(known));
+        check_room(
+            staying
+                .map(|(known, _)| known.names.len() + self.matched(known).map_or(0, BTreeSet::len)),
+        )
     }
 
     fn problem(&self, cluster: &dyn Cluster) -> Problem<'_> {

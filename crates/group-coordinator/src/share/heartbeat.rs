@@ -73,7 +73,7 @@ pub(crate) fn heartbeat(
         return Ok(reply);
     }
     if let Some(topics) = &request.topic_names {
-        group.members.check_subscription(topics)?;
+        group.members.check_subscription(&id, topics)?;
     }
     if sent_epoch == 0 {
         // The loaded record may be uncommitted. Actions wait for its new copy.

@@ -98,13 +98,22 @@ impl Members {
         distinct(subscriptions.flat_map(|each| each.topics.iter().map(String::as_str)))
     }
 
-    /// Fails if no member has this subscription, and the group has no room for it.
-    pub(super) fn check_subscription(&self, topics: &BTreeSet<String>) -> Result<(), Rejection> {
+    /// Fails if no member has this subscription, and the group has no room for it in place of the
+    /// member's old one.
+    pub(super) fn check_subscription(
+        &self,
+        id: &str,
+        topics: &BTreeSet<String>,
+    ) -> Result<(), Rejection> {
         let known = self.subscriptions();
-        match known.iter().any(|each| each.topics == topics) {
-            true => Ok(()),
-            false => check_room(known.iter().map(|each| each.topics.len())),
+        if known.iter().any(|each| each.topics == topics) {
+            return Ok(());
         }
+        let position = self.by_id.keys().position(|member| **member == *id);
+        let staying = known
+            .iter()
+            .filter(|each| each.members != position.as_slice());
+        check_room(staying.map(|each| each.topics.len()))
     }
 
     /// Members share equal subscriptions, so the address identifies one.

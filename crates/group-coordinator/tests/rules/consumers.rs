@@ -7,7 +7,8 @@ use strandline_group_coordinator::GroupError::{
     UnsupportedVersion,
 };
 use strandline_group_coordinator::{
-    ConsumerHeartbeatRequest, GroupConfig, GroupState, ListGroupsFilter, OffsetFetchQuery, Request,
+    ConsumerHeartbeatRequest, GroupConfig, GroupState, ListGroupsFilter, MatchedTopics,
+    OffsetFetchQuery, Request,
 };
 
 use crate::cluster::{beat, joining, member_commit, of_instance, owning};
@@ -346,6 +347,22 @@ fn a_group_with_many_long_subscriptions_takes_no_further_one() {
     }
     assert_eq!(h.beat(join("new", 10)), Err(GroupMaxSizeReached));
     assert!(h.beat(join("same", 3)).is_ok());
-    assert!(h.beat(beat("0", -1)).is_ok());
+    assert!(h.beat(joining("0")).is_ok());
+    let with_regex = ConsumerHeartbeatRequest {
+        topic_names: None,
+        topic_regex: Some("own".to_owned()),
+        matched: Some(MatchedTopics {
+            regex: "own".to_owned(),
+            topics: Default::default(),
+            names_version: 0,
+        }),
+        ..joining("regex")
+    };
+    let (epoch, _) = h.beat(with_regex).unwrap();
     assert!(h.beat(join("new", 10)).is_ok());
+    let with_both = ConsumerHeartbeatRequest {
+        topic_names: join("regex", 3).topic_names,
+        ..beat("regex", epoch)
+    };
+    assert_eq!(h.beat(with_both), Err(GroupMaxSizeReached));
 }

@@ -111,6 +111,7 @@ fn a_group_with_many_long_subscriptions_takes_no_further_one() {
     }
     assert_eq!(join("new", 25), Err(GroupMaxSizeReached));
     assert!(join("same", 3).is_ok());
+    assert!(join("0", 25).is_ok());
 }
 
 // SG-6

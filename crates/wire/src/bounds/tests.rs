@@ -393,6 +393,20 @@ fn each_partition_of_a_commit_counts_the_id_of_its_group() {
     assert!(matches!(commit(32_000), Some(BodyFault::Entries { .. })));
 }
 
+// W-12
+#[test]
+fn the_partitions_of_a_member_do_not_count_its_regular_expression() {
+    use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
+    use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+    let owned = TopicPartitions::default().with_partitions((0..20_000).collect());
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_subscribed_topic_regex(Some("a|".repeat(8000).into()))
+        .with_topic_partitions(Some(vec![owned]));
+    let mut body = Vec::new();
+    kafka_protocol::protocol::Encodable::encode(&request, &mut body, 1).unwrap();
+    assert_eq!(fault(served(68).unwrap(), 1, &body), None);
+}
+
 #[test]
 fn the_memory_limit_grows_with_the_body_up_to_a_maximum() {
     assert_eq!(limit(BASE_BYTES, 0), 1 << 20);

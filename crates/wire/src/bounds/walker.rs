@@ -20,6 +20,8 @@ const NEXT_TAG_BYTES: usize = 96;
 const ENTRY_BYTES: usize = 512;
 /// The same for each byte of a number that has no result of its own, such as the id of a replica.
 const BYTES_PER_NUMBER_BYTE: usize = 16;
+/// This string can be long, and is no part of the key of a partition that follows it.
+const REGEX_FIELD: &str = "subscribed_topic_regex";
 
 /// The memory limits for one body, in bytes.
 #[derive(Debug, Clone, Copy)]
@@ -146,7 +148,9 @@ impl<'a> Walker<'a> {
         if length > MAX_STRING_BYTES {
             return Err(BodyFault::StringLength(length));
         }
-        self.name_bytes = self.name_bytes.max(length);
+        if self.limits.handler.is_some() && self.field != REGEX_FIELD {
+            self.name_bytes = self.name_bytes.max(length);
+        }
         let text = take_bytes(&mut self.rest, length)?;
         std::str::from_utf8(text)
             .map(drop)
