@@ -90,11 +90,29 @@ pub async fn describe_topic(
     is_per_segment: bool,
     cuts: &CutTopics,
 ) -> Result<StoredTopic, InspectError> {
+    let in_cuts = partitions_in(cuts, topic);
+    let is_in_cuts = !in_cuts.is_empty();
+    match describe_with(bucket, topic, is_per_segment, cuts, in_cuts).await {
+        // The name may belong to another topic by now, which only a listing finds.
+        Err(InspectError::UnknownTopic(_)) if is_in_cuts => {
+            describe_with(bucket, topic, is_per_segment, cuts, Vec::new()).await
+        }
+        described => described,
+    }
+}
+
+async fn describe_with(
+    bucket: &Bucket,
+    topic: &str,
+    is_per_segment: bool,
+    cuts: &CutTopics,
+    in_cuts: Vec<FoundPartition>,
+) -> Result<StoredTopic, InspectError> {
     let name_of = |cluster_id: &str, topic_id| Some(&cuts.get(cluster_id)?.get(&topic_id)?.name);
     let is_named = |found: &FoundPartition| name_of(&found.cluster_id, found.topic_id).is_some();
     let may_match =
         |cluster_id: &str, topic_id| name_of(cluster_id, topic_id).is_none_or(|name| name == topic);
-    let found = discover_topics(bucket, may_match, partitions_in(cuts, topic)).await?;
+    let found = discover_topics(bucket, may_match, in_cuts).await?;
     let copies = found.copies(bucket).await?;
     let mut stored = StoredTopic {
         is_from_cuts: found.is_from_cuts,

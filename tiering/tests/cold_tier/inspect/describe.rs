@@ -164,6 +164,8 @@ async fn a_large_bucket_is_listed_only_if_the_cuts_cannot_name_the_partitions() 
     };
     assert!(describe(&cuts).await);
     assert!(!describe(&names([(others[0], "other")])).await);
+    let former = TopicId(Uuid::from_u128(1000));
+    assert!(!describe(&names([(former, "flights")])).await);
     cuts.insert("unreadable".to_owned(), Default::default());
     assert!(!describe(&cuts).await);
 }
