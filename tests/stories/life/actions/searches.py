@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import wire
 from bucket_commands import run_keys
+from checks import require
 from life.actions.damage import flipped
 from life.actions.topics import alter
 from life.actions.turn import MACHINES, OBJECTS, STORE, TIME, TOPICS, Turn, action
@@ -98,6 +99,13 @@ def copy_topic(turn: Turn) -> None:
     def kill_after(count: int) -> None:
         turn.operator.execute(words, ["--bootstrap-server", turn.site.bootstrap], kill_if=lambda: copied() > count)
 
+    def reaches_its_end() -> bool:
+        """An interrupted run prints no result, but may have named an omission too."""
+        done = turn.operator.try_command(*words)
+        is_explained = not done.returncode or any(it in done.stderr for it in INCOMPLETE)
+        require(done.stdout and is_explained, f"the copy ends with {done.stderr[-400:]}")
+        return True
+
     def matches(content: Content) -> bool:
         return content.timestamp_ms < end_ms and (not selects_keys or content.key in keys)
 
@@ -112,7 +120,7 @@ def copy_topic(turn: Turn) -> None:
     for _ in range(turn.chance.randint(1, 2)):
         kill_after(copied())
     turn.hold()
-    turn.operator.change(*words, final=INCOMPLETE)
+    turn.waits.until("command_fails", reaches_its_end)
     for earlier, copy, later in zip(before, turn.waits.until("unreadable", read_target), read(turn, topic), strict=True):
         turn.stage.journal.report(judge_copy(copy.records.values(), matches, earlier, later))
     with turn.stage.metadata:
