@@ -105,7 +105,9 @@ def test_a_batch_between_gaps_gets_its_offset_back_without_a_copy(operate):
 
 @pytest.mark.expected_lines("recovery catalogue")
 def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
-    site, written = operate(1, {"strandline.tier.scrub.interval.ms": 1000}).start(), {}
+    # A periodic cut during the writes would leave a second object with the same records.
+    settings = {"strandline.tier.scrub.interval.ms": 1000, "strandline.recovery.interval.ms": 3_600_000}
+    site, written = operate(1, settings).start(), {}
     places = {name: at(position) for name, position in BATCH.items()} | {"shortened": None}
     for topic in places:
         site.create(topic, CLEANED)
@@ -116,9 +118,7 @@ def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
         site.cut()
     damaged = set()
     for topic, place in places.items():
-        # A cut during the writes leaves a smaller object, until its deletion.
-        marker = b"<%s>" % topic.encode()
-        [path] = eventually(lambda marker=marker: len(found := site.objects_with(marker)) == 1 and found, "one object")
+        [path] = eventually(lambda topic=topic: site.objects_with(b"<%s>" % topic.encode()), "the export")
         flip(path, place) if place else path.write_bytes(path.read_bytes()[:-1])
         damaged.add(path)
     site.create("busy", CLEANED)
@@ -129,6 +129,7 @@ def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
         return not any(it.exists() for it in damaged)
 
     eventually(are_replaced, "new objects")
+    site.stop(1)
     site.rebuild()
     for topic in places:
         assert site.read(topic) == written[topic], topic
