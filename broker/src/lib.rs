@@ -27,3 +27,5 @@ mod server;
 mod share;
 #[cfg(test)]
 mod tests;
+
+pub use server::run_node;

@@ -42,11 +42,11 @@ use strandline_replay::{ReplayOptions, is_replay_directory};
 use strandline_telemetry::summarise_log;
 
 use crate::server::error::ServerError;
+use crate::server::node::Node;
 use crate::server::running::STOP_TIMEOUT;
+use crate::server::start::Start;
 
-pub(crate) use node::Node;
 pub(crate) use older_cluster::is_in_older_cluster;
-pub(crate) use start::Start;
 #[cfg(test)]
 pub(crate) use {
     open::{Sockets, open},
@@ -82,7 +82,7 @@ fn run_once(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
         .map_err(ServerError::Runtime)?;
     let result = runtime.block_on(async {
         tokio::select! {
-            result = Box::pin(serve(config, start)) => result,
+            result = Box::pin(serve(config, start, stop_signal())) => result,
             never = summarise_omitted_lines() => match never {},
         }
     });
@@ -99,8 +99,20 @@ async fn summarise_omitted_lines() -> std::convert::Infallible {
     }
 }
 
-async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
-    let mut stop = std::pin::pin!(stop_signal());
+/// Runs a node on the caller's runtime, until `stop` completes or the node fails.
+pub async fn run_node(
+    config: BrokerConfig,
+    stop: impl Future<Output = ()>,
+) -> Result<(), impl std::error::Error> {
+    serve(config, Start::Plain, stop).await
+}
+
+async fn serve(
+    config: BrokerConfig,
+    start: Start,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
+    let mut stop = std::pin::pin!(stop);
     let Some(node) = Node::start(Clock::system(), config, start, &mut stop).await? else {
         tracing::info!("stopped during startup");
         return Ok(());

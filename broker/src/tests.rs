@@ -2,4 +2,3 @@
 
 mod calls;
 mod model;
-mod simulation;

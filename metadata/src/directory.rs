@@ -54,7 +54,7 @@ impl Directory {
         if let Some(id) = &wanted {
             check_cluster_id(id)?;
         }
-        fs::create_dir_all(dir).map_err(OpenError::io("create", dir))?;
+        strandline_env::files::create_folders(dir).map_err(OpenError::io("create", dir))?;
         let lock = lock(dir)?;
         // The node reports a failure, in `make_private`.
         let _ = privacy::close(dir, Opener::Command);

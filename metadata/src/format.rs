@@ -3,7 +3,7 @@
 //! **Crash safety**: the file is replaced atomically. The node deletes it after the controller has
 //! decided on the credentials, so that a restart cannot restore a deleted user.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 
@@ -61,6 +61,6 @@ pub fn read(dir: &Path) -> Result<Option<Vec<UserScramCredentialRecord>>, OpenEr
 /// Deletes the file of [`format()`].
 pub(crate) fn remove(dir: &Path) -> Result<(), OpenError> {
     let path = dir.join(FILE);
-    let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
+    let removed = fs::remove_file(&path).and_then(|()| files::flush_path(dir));
     removed.map_err(OpenError::io("delete", &path))
 }

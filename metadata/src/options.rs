@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{ClusterSecret, PeerEncryption};
 use strandline_types::{BrokerId, VoterAddress};
-use tokio::net::TcpListener;
 
 use crate::controller::ConfigValidator;
 
@@ -89,7 +89,7 @@ pub struct ClusterOptions {
     /// The node asks for each id that is [`VoterAddress::UNKNOWN_ID`].
     pub voters: Vec<VoterAddress>,
     /// This node's bound controller listener. Only voters need it.
-    pub listener: Option<TcpListener>,
+    pub listener: Option<ServerSocket>,
     /// `strandline.cluster.secret`.
     pub secret: Option<ClusterSecret>,
     /// Encrypts the connections to and from the controller listeners, if set.

@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
@@ -19,7 +20,6 @@ use strandline_metadata::{
     ReplicaRules, RequestError, stored_reading,
 };
 use strandline_types::{BrokerId, VoterAddress};
-use tokio::net::TcpListener;
 
 /// A decision about a topic with this setting takes that many milliseconds.
 const DELAY: &str = "delay.ms";
@@ -136,12 +136,15 @@ impl Cluster {
             socket.into()
         });
         listener.set_nonblocking(true).unwrap();
-        self.open(id, Some(TcpListener::from_std(listener).unwrap()))
+        self.open(
+            id,
+            Some(tokio::net::TcpListener::from_std(listener).unwrap().into()),
+        )
     }
 
     fn cluster_options(
         &self,
-        listener: Option<TcpListener>,
+        listener: Option<ServerSocket>,
         tasks: &Tasks,
         shutdown: &Shutdown,
     ) -> ClusterOptions {
@@ -156,7 +159,7 @@ impl Cluster {
         }
     }
 
-    fn open(&self, id: i32, listener: Option<TcpListener>) -> tokio::task::JoinHandle<Node> {
+    fn open(&self, id: i32, listener: Option<ServerSocket>) -> tokio::task::JoinHandle<Node> {
         let shutdown = Shutdown::new();
         let tasks = Tasks::new();
         let cluster = self.cluster_options(listener, &tasks, &shutdown);
@@ -481,7 +484,7 @@ async fn a_voter_is_refused_while_another_one_runs_with_its_id() {
     let nodes = cluster.start_all().await;
     let shutdown = Shutdown::new();
     let tasks = Tasks::new();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let listener = ServerSocket::bind("127.0.0.1", 0).await.unwrap();
     let mut options = cluster.options(2);
     options.dir = cluster.dir(20);
     let joins = cluster.cluster_options(Some(listener), &tasks, &shutdown);
@@ -820,7 +823,7 @@ async fn an_empty_node_learns_the_older_reading_until_level_5() {
         options.refuses_older_cluster = true;
         let tasks = Tasks::new();
         let shutdown = Shutdown::new();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = ServerSocket::bind("127.0.0.1", 0).await.unwrap();
         let peers = cluster.cluster_options(Some(listener), &tasks, &shutdown);
         let refused = Metadata::open_in_cluster(options, peers).await;
         assert!(matches!(refused, Err(OpenError::OlderCluster)));

@@ -17,7 +17,7 @@ mod support;
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let folder = std::env::args().nth(1).unwrap();
-    std::fs::create_dir_all(&folder).unwrap();
+    strandline_env::files::create_folders(&folder).unwrap();
     let folder = std::path::absolute(folder).unwrap();
     released::write(&support::bucket(&format!("file://{}", folder.display()))).await;
 }

@@ -282,7 +282,7 @@ pub(crate) fn write_object(folder: &Path, entry: &SegmentEntry, bytes: &[u8]) ->
 }
 
 fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
+    strandline_env::files::create_folders(folder)?;
     let draft = Draft::write(folder.join("draft"), bytes, Readers::All)?;
     draft.rename_to(&folder.join(name)).map(drop)
 }

@@ -14,10 +14,10 @@ use axum::serve::ListenerExt as _;
 use axum::{Extension, Router};
 use strandline_config::BrokerConfig;
 use strandline_console::{Connection, Mount};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Shutdown};
 use strandline_security::{AuditLog, TlsContext};
 use strandline_telemetry::MetricsRegistry;
-use tokio::net::TcpListener;
 
 use crate::observability::health::{Health, Node};
 use crate::observability::http::access::{Access, IsTrusted};
@@ -71,7 +71,7 @@ impl HttpState {
 
 /// Serves until shutdown. With `tls`, the listener accepts only encrypted connections.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    listener: ServerSocket,
     tls: Option<Arc<TlsContext>>,
     config: BrokerConfig,
     state: HttpState,

@@ -4,12 +4,12 @@ use std::io::Write;
 use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::Metadata;
 use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
-use tokio::net::TcpListener;
 
 use crate::cluster::configs;
 use crate::cluster::leader_balance;
@@ -27,7 +27,7 @@ use crate::server::stop::begin_stop;
 /// The resources needed to start a controller-only node.
 pub(super) struct ControllerParts {
     pub(super) config: BrokerConfig,
-    pub(super) socket: Option<TcpListener>,
+    pub(super) socket: Option<ServerSocket>,
     pub(super) tls: Arc<TlsContexts>,
     pub(super) http: HttpState,
     /// The URL of the HTTP listener.

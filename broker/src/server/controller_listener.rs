@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 
 use futures::FutureExt as _;
 use strandline_config::BrokerConfig;
+use strandline_env::sockets::Connected;
 use strandline_env::{Clock, random};
 use strandline_metadata::{Image, Metadata, PeerEncryption, PeerStream, Requester, Secured};
 use strandline_net::{proxy_protocol, sasl, tls};
@@ -108,11 +109,9 @@ impl PeerEncryption for ControllerListener {
         }
     }
 
-    fn accept(&self, socket: TcpStream) -> Secured<'_> {
+    fn accept(&self, Connected { socket, peer }: Connected) -> Secured<'_> {
         async move {
-            let mut peer = socket.peer_addr()?;
             let audit = &self.access.authorization.audit;
-            peer.set_ip(peer.ip().to_canonical());
             let (mut stream, mut principal): (Box<dyn PeerStream>, _) = match &self.tls {
                 None if proxy_protocol::refuses(&socket, peer, &self.access.listener).await => {
                     return Err(io::ErrorKind::ConnectionAborted.into());

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, HTTP_LISTENER, HostPort};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_net::BoundListener;
 use strandline_security::TlsContexts;
-use tokio::net::TcpListener;
 
 use crate::broker::Broker;
 use crate::observability::http::{self, HttpState};
@@ -18,7 +18,7 @@ use crate::server::tls;
 async fn bind_to(
     address: &HostPort,
     config: &BrokerConfig,
-) -> Result<(TcpListener, SocketAddr), ServerError> {
+) -> Result<(ServerSocket, SocketAddr), ServerError> {
     let fault = |source| ServerError::Listen {
         address: address.to_string(),
         source,
@@ -30,7 +30,7 @@ async fn bind_to(
 
 pub(super) async fn bind_controller(
     config: &BrokerConfig,
-) -> Result<Option<TcpListener>, ServerError> {
+) -> Result<Option<ServerSocket>, ServerError> {
     match &config.controller_listener {
         Some(at) => Ok(Some(bind_to(at, config).await?.0)),
         None => Ok(None),

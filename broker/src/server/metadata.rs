@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
@@ -12,7 +13,6 @@ use strandline_metadata::{
 };
 use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
-use tokio::net::TcpListener;
 
 use crate::cluster::configs::{self, Validator};
 use crate::observability::health::Health;
@@ -36,7 +36,7 @@ pub(super) struct TaskContext<'a> {
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
-    controller: Option<TcpListener>,
+    controller: Option<ServerSocket>,
     security: &NodeSecurity,
     gate: &Arc<Gate>,
     health: &Health,
@@ -132,7 +132,7 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
 /// Returns the options for connecting to the other voters.
 pub(super) fn cluster_options(
     config: &BrokerConfig,
-    listener: Option<TcpListener>,
+    listener: Option<ServerSocket>,
     encryption: Option<Arc<dyn PeerEncryption>>,
     tasks: &Tasks,
     shutdown: &Shutdown,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_config::{BrokerConfig, Secret};
+use strandline_env::files;
 use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, CutMetadata, Growth,
     Image, RequestError, SaferSettings, Undo,
@@ -54,8 +55,8 @@ pub(super) fn note_start(node: &SplitBrainCheck<'_>) {
     let text = format!("{epoch} {}", node.metadata.image().offset());
     let written = File::create(dir.join(UNCHECKED)).and_then(|mut file| {
         file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        File::open(dir)?.sync_all()
+        files::flush(&file)?;
+        files::flush_path(dir)
     });
     if let Err(error) = written {
         // A full disk must not prevent the start.
@@ -70,7 +71,7 @@ pub(super) fn note_run(config: &BrokerConfig, broker_epoch: i64) {
         .open(config.metadata_log_dir.join(UNCHECKED));
     let written = file.and_then(|mut file| {
         file.write_all(format!(" {broker_epoch}").as_bytes())?;
-        file.sync_all()
+        files::flush(&file)
     });
     if let Err(error) = written {
         tracing::debug!(%error, "cannot record the run without the object store");
@@ -101,7 +102,7 @@ fn first_start(node: &SplitBrainCheck<'_>, last_run: Option<LastRun>) -> Option<
 fn remove_markers(node: &SplitBrainCheck<'_>) {
     let dir = &node.config.metadata_log_dir;
     for path in [UNCHECKED, CONSENT].map(|name| dir.join(name)) {
-        let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
+        let removed = fs::remove_file(&path).and_then(|()| files::flush_path(dir));
         if let Some(error) = removed
             .err()
             .filter(|error| error.kind() != io::ErrorKind::NotFound)

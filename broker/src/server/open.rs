@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Parallelism, Pool, PoolOptions, Shutdown, Tasks, open_file_limit};
 use strandline_fetch_session::FetchSessions;
 use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaManager};
@@ -17,7 +18,6 @@ use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, size_or_zero};
 use strandline_zones::Zones;
-use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 
 use crate::broker::Broker;
@@ -69,7 +69,7 @@ pub(crate) struct Sockets<'a> {
     /// The listeners for clients.
     pub(crate) clients: &'a [BoundListener],
     /// The controller listener, or `None` on a standalone node.
-    pub(crate) controller: Option<TcpListener>,
+    pub(crate) controller: Option<ServerSocket>,
     /// The certificates of the listeners.
     pub(crate) tls: Arc<TlsContexts>,
 }

@@ -64,7 +64,7 @@ fn open_audit(
     let path = config.strandline.audit_log_file.as_deref().map(Path::new);
     // At the first start, nothing has created the data directory yet.
     if path.and_then(Path::parent) == Some(&config.data_dir) {
-        std::fs::create_dir_all(&config.data_dir)?;
+        strandline_env::files::create_folders(&config.data_dir)?;
     }
     let files = path.map(|path| AuditFiles {
         path: path.to_owned(),

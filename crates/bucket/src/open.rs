@@ -226,6 +226,10 @@ fn open_store(url: &str, options: &BucketOptions) -> Result<Opened, OpenBucketEr
         why,
     };
     if url == "memory:" {
+        #[cfg(feature = "testing")]
+        if let Some(store) = crate::testing::store_of_thread() {
+            return Ok(Opened::with_multipart(store, Path::ROOT, StoreKind::Memory));
+        }
         let store = Arc::new(InMemory::new());
         return Ok(Opened::with_multipart(store, Path::ROOT, StoreKind::Memory));
     }
@@ -290,9 +294,11 @@ fn open_directory(url: &str, path: &str) -> Result<LocalFileSystem, OpenBucketEr
             why,
         });
     }
-    std::fs::create_dir_all(path).map_err(|source| OpenBucketError::Directory {
-        url: url.to_owned(),
-        source,
+    strandline_env::files::create_folders(path.as_ref()).map_err(|source| {
+        OpenBucketError::Directory {
+            url: url.to_owned(),
+            source,
+        }
     })?;
     let store =
         LocalFileSystem::new_with_prefix(path).map_err(|source| OpenBucketError::Settings {

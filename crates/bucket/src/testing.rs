@@ -1,5 +1,6 @@
 //! An in-memory store for tests that injects failures and delays.
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::fmt;
 use std::future::Future;
@@ -22,6 +23,20 @@ use object_store::{
 use prometheus_client::registry::Registry;
 
 use crate::{Bucket, BucketOptions, RetryPolicies};
+
+thread_local! {
+    static STORE_OF_THREAD: RefCell<Option<Arc<FaultyStore>>> = const { RefCell::new(None) };
+}
+
+/// Makes the URL `memory:` open this store on the calling thread, until the next call.
+pub fn enter(store: Arc<FaultyStore>) {
+    STORE_OF_THREAD.set(Some(store));
+}
+
+#[cfg(feature = "testing")]
+pub(crate) fn store_of_thread() -> Option<Arc<FaultyStore>> {
+    STORE_OF_THREAD.with_borrow(Option::clone)
+}
 
 /// Returns bucket options with very short delays between retries.
 pub fn options() -> BucketOptions {
@@ -81,6 +96,8 @@ struct Plan {
 pub struct FaultyStore {
     inner: InMemory,
     plans: Mutex<Vec<Plan>>,
+    /// Decides about the requests that no plan covers.
+    unplanned: Box<dyn Fn(On) -> Option<Fault> + Send + Sync>,
     ignore_conditions: bool,
     gets: AtomicU64,
     part_sizes: Mutex<Vec<(usize, usize)>>,
@@ -90,23 +107,38 @@ pub struct FaultyStore {
 impl FaultyStore {
     /// Creates an empty store.
     pub fn in_memory() -> Arc<Self> {
-        Self::new(false)
+        Arc::new(Self::new(InMemory::new()))
     }
 
     /// Creates a store that treats put-if-absent as an ordinary put.
     pub fn ignoring_conditions() -> Arc<Self> {
-        Self::new(true)
+        Arc::new(Self {
+            ignore_conditions: true,
+            ..Self::new(InMemory::new())
+        })
     }
 
-    fn new(ignore_conditions: bool) -> Arc<Self> {
+    /// Returns another way to the same objects, on which `fault_of` decides about each request.
+    pub fn another_path(
+        &self,
+        fault_of: impl Fn(On) -> Option<Fault> + Send + Sync + 'static,
+    ) -> Arc<Self> {
         Arc::new(Self {
-            inner: InMemory::new(),
+            unplanned: Box::new(fault_of),
+            ..Self::new(self.inner.clone())
+        })
+    }
+
+    fn new(inner: InMemory) -> Self {
+        Self {
+            inner,
             plans: Mutex::default(),
-            ignore_conditions,
+            unplanned: Box::new(|_| None),
+            ignore_conditions: false,
             gets: AtomicU64::new(0),
             part_sizes: Mutex::default(),
             aborts: AtomicU64::new(0),
-        })
+        }
     }
 
     /// Injects `faults` in order, one per request. Only requests of kind `on` whose key contains
@@ -168,7 +200,8 @@ impl FaultyStore {
         plans
             .iter_mut()
             .find(|plan| plan.on == on && !plan.faults.is_empty() && key.contains(&plan.key_part))
-            .and_then(|plan| plan.faults.pop_front().flatten())
+            .and_then(|plan| plan.faults.pop_front())
+            .unwrap_or_else(|| (self.unplanned)(on))
     }
 
     #[expect(clippy::disallowed_methods, reason = "only tests use this store")]

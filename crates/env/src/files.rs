@@ -1,9 +1,12 @@
-//! Replaces a file through a draft beside it, so that no reader sees half of it.
+//! Flushes and replaces files, and measures their disk. A [simulation](crate::simulation) thus learns
+//! what a power cut spares.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+
+use crate::simulation;
 
 /// The users that may read a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +17,7 @@ pub enum Readers {
     All,
 }
 
-/// The next content of a file. Dropping it removes the draft, unless it has become the file.
+/// The next content of a file, which no reader sees in part. Dropping it removes the draft, unless it has become the file.
 #[derive(Debug)]
 pub struct Draft {
     file: File,
@@ -54,7 +57,7 @@ impl Draft {
 
     /// Flushes the content. Otherwise a power cut after the rename can leave an empty file.
     pub fn flushed(self) -> io::Result<Self> {
-        self.file.sync_all()?;
+        flush(&self.file)?;
         Ok(self)
     }
 
@@ -79,10 +82,66 @@ pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> 
     flush_parent(path)
 }
 
+/// Creates a directory and its missing parents, so that they survive a power cut.
+#[expect(clippy::disallowed_methods, reason = "this is the replacement")]
+pub fn create_folders(path: &Path) -> io::Result<()> {
+    let is_missing = |folder: &&Path| *folder != Path::new("") && !folder.is_dir();
+    let missing = Vec::from_iter(path.ancestors().take_while(is_missing));
+    fs::create_dir_all(path)?;
+    missing.into_iter().try_for_each(flush_parent)
+}
+
 /// Flushes the directory that has the entry `path`.
 pub fn flush_parent(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| *parent != Path::new(""));
-    File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+    flush_path(parent.unwrap_or(Path::new(".")))
+}
+
+/// Opens a file or a directory, and flushes it.
+pub fn flush_path(path: &Path) -> io::Result<()> {
+    flush(&File::open(path)?)
+}
+
+/// Flushes the content of a file, or the entries of a directory, with the attributes.
+#[expect(clippy::disallowed_methods, reason = "this is the replacement")]
+pub fn flush(file: &File) -> io::Result<()> {
+    simulation::ask(|machine| machine.flush(file)).unwrap_or_else(|| file.sync_all())
+}
+
+/// Like [`flush`], without the attributes that a read does not need.
+#[expect(clippy::disallowed_methods, reason = "this is the replacement")]
+pub fn flush_data(file: &File) -> io::Result<()> {
+    simulation::ask(|machine| machine.flush(file)).unwrap_or_else(|| file.sync_data())
+}
+
+/// Flushes everything that was written to the file system of `file`.
+#[expect(clippy::disallowed_methods, reason = "this is the replacement")]
+pub fn flush_file_system(file: &File) -> io::Result<()> {
+    simulation::ask(|machine| machine.flush_disk()).unwrap_or_else(|| Ok(rustix::fs::syncfs(file)?))
+}
+
+/// The space on a file system in bytes, as `df` shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// It includes the part that only root may use.
+    pub total: u64,
+    /// What files occupy.
+    pub used: u64,
+    /// What an ordinary user can still write.
+    pub available: u64,
+}
+
+/// Measures the file system that has `path`.
+#[expect(clippy::disallowed_methods, reason = "this is the replacement")]
+pub fn disk_space(path: &Path) -> io::Result<DiskSpace> {
+    let stat = rustix::fs::statvfs(path)?;
+    let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
+    let real = DiskSpace {
+        total: bytes(stat.f_blocks),
+        used: bytes(stat.f_blocks.saturating_sub(stat.f_bfree)),
+        available: bytes(stat.f_bavail),
+    };
+    Ok(simulation::ask(|machine| machine.disk_space()).unwrap_or(real))
 }
 
 #[cfg(test)]

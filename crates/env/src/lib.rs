@@ -1,5 +1,5 @@
 //! Access to the environment: time, randomness, threads, tasks, shutdown, back-off, buffers, machine
-//! resources, HTTP clients and users' text files.
+//! resources, sockets, flushes, HTTP clients and users' text files.
 //!
 //! Nothing here is specific to Kafka. Components receive these dependencies through their
 //! constructors, so that tests can control time and scheduling.
@@ -27,6 +27,7 @@ mod random;
 mod retry;
 mod shutdown;
 pub mod simulation;
+pub mod sockets;
 mod tasks;
 pub mod text;
 mod worker;
@@ -37,7 +38,9 @@ pub use buffers::{Buffer, BufferPool};
 pub use clock::{Clock, ManualClock, TimedOut, thread_cpu_time};
 pub use event_loop::{EventLoop, ShortJob};
 pub use http_client::{Redirects, USER_AGENT, http_client, http_error_text};
-pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes};
+pub use machine::{
+    boot_id, disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes,
+};
 pub use parallelism::Parallelism;
 pub use pools::{Pool, PoolError, PoolOptions};
 pub use random::{random, random_uuid};

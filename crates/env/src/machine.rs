@@ -1,7 +1,9 @@
-//! Queries the machine or container for its memory, disk size, open file limit and host name.
+//! Queries the machine or container for its memory, disk size, open file limit, host name and boot id.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use crate::{files, simulation};
 
 /// Fallback if the system does not report its memory.
 const UNKNOWN_MEMORY_BYTES: u64 = 2 << 30;
@@ -26,15 +28,15 @@ pub fn memory_bytes() -> u64 {
 /// Returns the size in bytes of the file system that holds `path` or its nearest existing parent, or 0
 /// if unknown.
 pub fn disk_total_bytes(path: &Path) -> u64 {
-    let stat = path.ancestors().find_map(|path| {
+    let space = path.ancestors().find_map(|path| {
         let path = if path.as_os_str().is_empty() {
             Path::new(".")
         } else {
             path
         };
-        rustix::fs::statvfs(path).ok()
+        files::disk_space(path).ok()
     });
-    stat.map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize))
+    space.map_or(0, |space| space.total)
 }
 
 /// Tries to raise the open file limit to the hard limit, and returns the resulting limit.
@@ -59,6 +61,12 @@ pub fn host_name() -> String {
         Ok(name) if !name.is_empty() => name.to_owned(),
         _ => "localhost".to_owned(),
     }
+}
+
+/// Returns a text that changes at each reboot, if the system has one.
+pub fn boot_id() -> Option<String> {
+    simulation::ask(|machine| machine.boot_id())
+        .or_else(|| fs::read_to_string("/proc/sys/kernel/random/boot_id").ok())
 }
 
 fn meminfo_total(text: &str) -> Option<u64> {

@@ -82,7 +82,7 @@ pub(crate) fn is_revoked(dir: &Path) -> bool {
 pub(crate) fn fingerprint(dir: &Path) -> Option<String> {
     let marker = fs::metadata(dir.join(meta_properties::FILE_NAME)).ok()?;
     // Without a boot id, every unclean start counts as a power loss anyway.
-    let boot = meta_properties::boot_id().unwrap_or_default();
+    let boot = strandline_env::boot_id().unwrap_or_default();
     let inode = marker.ino();
     let seconds = marker.ctime();
     let nanos = marker.ctime_nsec();
@@ -196,7 +196,7 @@ mod tests {
         let file = fs::metadata(disk.dir().join(meta_properties::FILE_NAME)).unwrap();
         let marker = format!("{} {}.{:09}", file.ino(), file.ctime(), file.ctime_nsec());
         let path = disk.dir().join(LAST_RUN);
-        let boot = meta_properties::boot_id().unwrap();
+        let boot = strandline_env::boot_id().unwrap();
         let text = fs::read_to_string(&path).unwrap();
         assert_eq!(text, format!("7\n{marker}\n{boot}"));
         fs::write(path, format!("7\n{marker}\nanother boot")).unwrap();

@@ -85,7 +85,8 @@ impl LogDir {
     /// cluster or node, or has partitions but no `meta.properties`.
     pub fn open(path: impl AsRef<Path>, options: LogDirOptions) -> Result<Arc<Self>, LogError> {
         let path: Arc<Path> = path.as_ref().into();
-        fs::create_dir_all(&path).map_err(|e| LogError::io("create", path.to_path_buf(), e))?;
+        strandline_env::files::create_folders(&path)
+            .map_err(|e| LogError::io("create", path.to_path_buf(), e))?;
         let lock_path = path.join(".lock");
         let lock =
             sys::open(&lock_path, true).map_err(|e| LogError::io("open", lock_path.clone(), e))?;

@@ -20,7 +20,6 @@ const CLEAN_MARKER: &str = ".kafka_cleanshutdown";
 const BOOT_ID: &str = "boot-id";
 const LAST_MOUNT: &str = "last-mount";
 const POWER_LOST: &str = "power-was-lost";
-const MACHINE_BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Returns true if the directory has a `meta.properties` file.
 pub(crate) fn exists(dir: &Path) -> Result<bool, LogError> {
@@ -90,11 +89,6 @@ pub(crate) fn put_clean_marker(dir: &Path) -> Result<(), LogError> {
     sys::replace_file(&path, b"{\"version\":0,\"brokerEpoch\":-1}", true)
 }
 
-/// Returns the machine's boot id, which changes on each reboot.
-pub(crate) fn boot_id() -> Option<String> {
-    fs::read_to_string(MACHINE_BOOT_ID).ok()
-}
-
 /// Stores the boot id and the mount. Returns true if the last shutdown was unclean, and the machine
 /// may have rebooted or the file system may have been unmounted since. Returns false for a new
 /// directory. Stays true until [`forget_power_loss`].
@@ -104,7 +98,7 @@ pub(crate) fn note_start(dir: &Path, was_clean: bool) -> Result<bool, LogError> 
         Ok::<_, LogError>(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
     };
     let last_boot = read(BOOT_ID)?;
-    let boot = boot_id();
+    let boot = strandline_env::boot_id();
     let is_same_boot = last_boot.is_some() && last_boot == boot;
     let last_mount = read(LAST_MOUNT)?.map(|text| Mount::parse(&text));
     let mount = Mount::of(dir);

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_env::files;
 
 use crate::sys;
 
@@ -212,33 +213,23 @@ pub(crate) fn bytes_above(folder: &Path, percent: u64) -> u64 {
 
 /// Like [`bytes_above`], after `more` bytes are written.
 pub(crate) fn bytes_above_after(folder: &Path, percent: u64, more: u64) -> u64 {
-    rustix::fs::statvfs(folder).map_or(0, |stat| {
-        let used = stat.f_blocks.saturating_sub(stat.f_bfree);
-        let allowed = used.saturating_add(stat.f_bavail).saturating_mul(percent) / 100;
-        let [used, allowed] = [used, allowed].map(|blocks| blocks.saturating_mul(stat.f_frsize));
-        used.saturating_add(more).saturating_sub(allowed)
+    files::disk_space(folder).map_or(0, |space| {
+        let usable = space.used.saturating_add(space.available);
+        let allowed = usable.saturating_mul(percent) / 100;
+        space.used.saturating_add(more).saturating_sub(allowed)
     })
 }
 
 /// Returns the used and the available bytes, as `df` shows them.
 pub(crate) fn usage(folder: &Path) -> Option<(u64, u64)> {
-    let stat = rustix::fs::statvfs(folder)
-        .ok()
-        .filter(|statistics| statistics.f_blocks > 0)?;
-    let used = stat.f_blocks.saturating_sub(stat.f_bfree);
-    Some((
-        used.checked_mul(stat.f_frsize)?,
-        stat.f_bavail.checked_mul(stat.f_frsize)?,
-    ))
+    let space = files::disk_space(folder).ok()?;
+    (space.total > 0).then_some((space.used, space.available))
 }
 
 /// Returns the total and available bytes of a directory's file system, if known.
 pub(crate) fn space(folder: &Path) -> Option<(u64, u64)> {
-    let stat = rustix::fs::statvfs(folder).ok()?;
-    Some((
-        stat.f_blocks.checked_mul(stat.f_frsize)?,
-        stat.f_bavail.checked_mul(stat.f_frsize)?,
-    ))
+    let space = files::disk_space(folder).ok()?;
+    Some((space.total, space.available))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::path::Path;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::{ReadWriteFlags, preadv2};
+use strandline_env::files;
 
 use crate::error::LogError;
 #[cfg(test)]
@@ -98,7 +99,7 @@ pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     let until = journal::position_of(file);
     #[cfg(test)]
     tests::full_disk::check_flush(file).map_err(flush_failed)?;
-    file.sync_data().map_err(flush_failed)?;
+    files::flush_data(file).map_err(flush_failed)?;
     #[cfg(test)]
     journal::synced(file, until);
     Ok(())
@@ -290,8 +291,7 @@ pub(crate) fn sync_folder(folder: &Path) -> Result<(), LogError> {
     let until = journal::position(folder);
     #[cfg(test)]
     full_disk::check_flush(&open).map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
-    open.sync_all()
-        .map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
+    files::flush(&open).map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
     #[cfg(test)]
     journal::folder_synced(&folder.components().collect::<std::path::PathBuf>(), until);
     Ok(())
@@ -302,7 +302,7 @@ pub(crate) fn sync_file_system(folder: &Path) -> Result<(), LogError> {
     let open = open_to_flush(folder).map_err(|e| LogError::io("open", folder, e))?;
     #[cfg(test)]
     let until = journal::position(folder);
-    rustix::fs::syncfs(&open).map_err(|e| LogError::io("flush", folder, flush_failed(e.into())))?;
+    files::flush_file_system(&open).map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
     #[cfg(test)]
     journal::all_synced(folder, until);
     Ok(())

@@ -23,14 +23,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::Clock;
+use strandline_env::sockets::{self, Connected};
 use strandline_security::{ClientTls, NodeLogin, TlsContext, explain_refusal};
 use strandline_wire::messages::{ApiVersionsRequest, SaslHandshakeRequest};
 use strandline_wire::{Request, decode_response, encode_node_check, encode_request, is_other_node};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
-use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::{sasl, socket_options, tls};
+use crate::{sasl, tls};
 use connection::Connection;
 pub use error::CallError;
 pub use login::{ClientLogin, Proof, TokenLogin};
@@ -196,10 +196,10 @@ impl BrokerClient {
     }
 
     async fn find_protocol(&self) -> Option<Protocol> {
-        let connect = async || TcpStream::connect((self.host.as_str(), self.port)).await;
-        let with_tls = async { mismatch::greet_with_tls(&mut connect().await.ok()?).await };
+        let connect = async || Some(sockets::connect(&self.host, self.port).await.ok()?.socket);
+        let with_tls = async { mismatch::greet_with_tls(&mut connect().await?).await };
         let without_tls = async {
-            let mut socket = connect().await.ok()?;
+            let mut socket = connect().await?;
             let request = ApiVersionsRequest::default();
             sasl::call(&mut socket, 0, &request).await.ok()?;
             Some(Protocol::Plain)
@@ -278,16 +278,7 @@ impl BrokerClient {
         if let Some(Login::Command(login)) = &self.login {
             login.check_address(&self.host, self.port)?;
         }
-        let mut socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
-        let peer = socket.peer_addr()?;
-        // When connecting to a local port without a listener, the system may pick that same port as
-        // the source port. The socket is then connected to itself.
-        if socket.local_addr()? == peer {
-            return Err(std::io::ErrorKind::ConnectionRefused.into());
-        }
-        if let Err(error) = socket_options::set(&socket, peer) {
-            tracing::debug!(%peer, %error, "cannot set socket options");
-        }
+        let Connected { mut socket, peer } = sockets::connect(&self.host, self.port).await?;
         let connection = match &self.tls {
             None => {
                 let until = self.log_in(&mut socket).await?;

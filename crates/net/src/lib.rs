@@ -36,7 +36,6 @@ mod response;
 pub mod sasl;
 mod sasl_requests;
 mod service;
-mod socket_options;
 pub mod tls;
 mod transport;
 mod writer;

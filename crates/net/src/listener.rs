@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use strandline_config::ProxyHeaderRule;
 use strandline_env::Shutdown;
+use strandline_env::sockets::{Connected, ServerSocket};
 use strandline_security::HandshakeError;
 use strandline_types::Principal;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 use crate::admission::{self, Admitted};
 use crate::greeting::{Greeting, RefusalCause, RefusedClient};
@@ -17,7 +18,7 @@ use crate::login::Logins;
 use crate::network::Network;
 use crate::service::{ClientConnection, ConnectionTask, Service};
 use crate::transport::Transport;
-use crate::{connection, proxy_protocol, socket_options};
+use crate::{connection, proxy_protocol};
 
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(50);
@@ -40,7 +41,7 @@ struct Accepted {
 
 /// Accepts connections until shutdown.
 pub(crate) async fn accept<S: Service>(
-    listener: TcpListener,
+    listener: ServerSocket,
     listener_name: Arc<str>,
     phases: Arc<Phases>,
     network: Arc<Network>,
@@ -54,9 +55,7 @@ pub(crate) async fn accept<S: Service>(
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((socket, mut peer)) => {
-                // A client has one IPv4 address in limits and logs, also on an IPv6 socket.
-                peer.set_ip(peer.ip().to_canonical());
+            Ok(Connected { socket, peer }) => {
                 let client = ClientConnection {
                     peer,
                     proxy: None,
@@ -95,10 +94,6 @@ fn start<S: Service>(
     service: &Arc<S>,
     shutdown: &Shutdown,
 ) {
-    let peer = accepted.client.peer;
-    if let Err(e) = socket_options::set(&accepted.socket, peer) {
-        tracing::debug!(%peer, error = %e, "cannot set socket options");
-    }
     let network = Arc::clone(network);
     let service = Arc::clone(service);
     let shutdown = shutdown.clone();

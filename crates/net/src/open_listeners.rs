@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, HostPort, Listener};
+use strandline_env::sockets::ServerSocket;
 use strandline_env::{Shutdown, Tasks};
 use strandline_security::{NodeLogin, SaslContext, SaslError};
 use strandline_types::SecurityProtocol;
-use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::bind::bind;
@@ -32,7 +32,7 @@ pub struct BoundListener {
     pub address: HostPort,
     /// The actual address. If the configured port is 0, the system chose the port.
     pub bound: SocketAddr,
-    pub(crate) socket: TcpListener,
+    pub(crate) socket: ServerSocket,
     /// The value of `strandline.listeners.ipv6.enable` when the socket was bound.
     allows_ipv6: bool,
 }
@@ -74,12 +74,11 @@ impl BoundListener {
 
     /// Returns a second handle of the socket. The socket stays bound until both are dropped.
     pub fn try_clone(&self) -> io::Result<Self> {
-        let socket = std::os::fd::AsFd::as_fd(&self.socket).try_clone_to_owned()?;
         Ok(Self {
             name: Arc::clone(&self.name),
             address: self.address.clone(),
             bound: self.bound,
-            socket: TcpListener::from_std(socket.into())?,
+            socket: self.socket.try_clone()?,
             allows_ipv6: self.allows_ipv6,
         })
     }

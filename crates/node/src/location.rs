@@ -8,6 +8,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use strandline_config::BrokerConfig;
+use strandline_env::files;
 
 /// Holds the place of the last run that had the bucket for its own cluster.
 const PLACE: &str = "last-place";
@@ -103,6 +104,6 @@ pub fn twin_marker(config: &BrokerConfig) -> PathBuf {
 fn write(config: &BrokerConfig, name: &str, text: &str) -> io::Result<()> {
     let mut file = File::create(config.metadata_log_dir.join(name))?;
     file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    File::open(&config.metadata_log_dir)?.sync_all()
+    files::flush(&file)?;
+    files::flush_path(&config.metadata_log_dir)
 }

@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::net::TcpStream;
 
-use strandline_env::Clock;
+use strandline_env::{Clock, sockets};
 
 use crate::error::{PeerError, Reachability};
 
@@ -34,14 +34,14 @@ pub(crate) async fn connect(
     };
     let resolved = resolved.map_err(|error| unreachable(error.to_string()))?;
     let attempts = resolved.take(MAX_ADDRESSES).map(|address| async move {
-        let connected = clock.timeout(timeout, TcpStream::connect(address)).await;
+        let connected = clock.timeout(timeout, sockets::connect_to(address)).await;
         connected.unwrap_or_else(|timed_out| Err(timed_out.into()))
     });
     let mut attempts: FuturesUnordered<_> = attempts.collect();
     let mut failure = None;
     while let Some(attempt) = attempts.next().await {
-        match attempt.and_then(check) {
-            Ok(socket) => return Ok(socket),
+        match attempt {
+            Ok(connected) => return Ok(connected.socket),
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 failure.get_or_insert(PeerError::ConnectionRefused);
             }
@@ -61,14 +61,4 @@ pub(crate) async fn probe(address: &str, timeout: Duration, clock: &Clock) -> Re
         Ok(Err(PeerError::ConnectionRefused)) => Reachability::Refused,
         _ => Reachability::Silent,
     }
-}
-
-fn check(socket: TcpStream) -> io::Result<TcpStream> {
-    // If nothing listens at a local port, the operating system may pick that port as the source
-    // port. The socket then connects to itself.
-    if socket.local_addr()? == socket.peer_addr()? {
-        return Err(io::ErrorKind::ConnectionRefused.into());
-    }
-    socket.set_nodelay(true)?;
-    Ok(socket)
 }

@@ -3,6 +3,7 @@
 use std::{fmt, io};
 
 use futures::future::BoxFuture;
+use strandline_env::sockets::Connected;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
@@ -22,7 +23,7 @@ pub trait PeerEncryption: fmt::Debug + Send + Sync {
     fn connect<'a>(&'a self, host: &'a str, socket: TcpStream) -> Secured<'a>;
 
     /// Secures a connection that another node opened.
-    fn accept(&self, socket: TcpStream) -> Secured<'_>;
+    fn accept(&self, connected: Connected) -> Secured<'_>;
 
     /// Learns which node has accepted a connection to `address`. `None` means that its process
     /// runs, but the handshake has failed.

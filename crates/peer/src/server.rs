@@ -13,9 +13,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_env::sockets::{Connected, ServerSocket};
 use strandline_env::{Shutdown, Tasks};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
 
 use crate::encryption::PeerStream;
 use crate::handshake::{self, HandshakeError};
@@ -35,7 +35,7 @@ pub struct PeerServer;
 impl PeerServer {
     /// Starts serving `listener` in `tasks` until shutdown.
     pub fn start(
-        listener: TcpListener,
+        listener: ServerSocket,
         options: PeerOptions,
         service: Arc<dyn PeerService>,
         tasks: Tasks,
@@ -80,10 +80,10 @@ impl Server {
         }
     }
 
-    async fn accept(self: Arc<Self>, listener: TcpListener) {
+    async fn accept(self: Arc<Self>, listener: ServerSocket) {
         while let Some(accepted) = self.shutdown.run_until(listener.accept()).await {
             match accepted {
-                Ok((socket, from)) => self.start(socket, from),
+                Ok(connected) => self.start(connected),
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept connections from other nodes; retrying");
                     self.options.clock.sleep(ACCEPT_BACK_OFF).await;
@@ -92,19 +92,16 @@ impl Server {
         }
     }
 
-    fn start(self: &Arc<Self>, socket: TcpStream, mut from: SocketAddr) {
-        from.set_ip(from.ip().to_canonical());
+    fn start(self: &Arc<Self>, connected: Connected) {
+        let from = connected.peer;
         let Some(permit) = self.limiter.try_acquire(from.ip()) else {
             tracing::warn!(peer = %from, "connection closed: too many handshakes are in progress");
             return;
         };
-        if let Err(error) = socket.set_nodelay(true) {
-            tracing::debug!(%from, %error, "cannot set TCP_NODELAY");
-        }
         let server = Arc::clone(self);
         let serving = async move {
             // Box this future, or each enclosing future would reserve space for a copy of it.
-            let serving = Box::pin(server.serve(server.secure(socket), from, Some(permit)));
+            let serving = Box::pin(server.serve(server.secure(connected), from, Some(permit)));
             server.shutdown.run_until(serving).await;
         };
         self.tasks.spawn("watch a peer connection", async move {
@@ -116,10 +113,10 @@ impl Server {
         });
     }
 
-    async fn secure(&self, socket: TcpStream) -> io::Result<Box<dyn PeerStream>> {
+    async fn secure(&self, connected: Connected) -> io::Result<Box<dyn PeerStream>> {
         match &self.options.encryption {
-            None => Ok(Box::new(socket)),
-            Some(encryption) => encryption.accept(socket).await,
+            None => Ok(Box::new(connected.socket)),
+            Some(encryption) => encryption.accept(connected).await,
         }
     }
 

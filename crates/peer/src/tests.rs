@@ -113,7 +113,13 @@ impl Server {
         let tasks = Tasks::new();
         let shutdown = Shutdown::new();
         let served = Arc::clone(&service) as Arc<dyn PeerService>;
-        PeerServer::start(listener, options, served, tasks.clone(), shutdown.clone());
+        PeerServer::start(
+            listener.into(),
+            options,
+            served,
+            tasks.clone(),
+            shutdown.clone(),
+        );
         Self {
             address,
             service,

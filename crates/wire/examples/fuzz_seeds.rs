@@ -20,6 +20,10 @@ const MAX_BYTES: usize = 200;
 /// The mode byte that makes the fuzz target parse a whole frame.
 const ANY_FRAME: u8 = 0;
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the directory need not survive a power cut"
+)]
 fn main() -> io::Result<()> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/seeds/frame");
     fs::create_dir_all(&folder)?;

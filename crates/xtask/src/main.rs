@@ -12,6 +12,7 @@ mod cluster;
 mod fuzz;
 mod life;
 mod run;
+mod simulate;
 mod tests;
 mod tidy;
 
@@ -26,6 +27,7 @@ usage: cargo xtask <command>
   test --system [--long] [ARGS]  also installs real clients and stores, and runs pytest with ARGS; needs root
   system [--long] [ARGS]         runs only those system tests
   life [options]                 runs random histories of a cluster; needs root; see tests/life.md
+  simulate [options]             runs histories of three nodes on one thread; see tests/simulation.md
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
   ci                             runs what CI adds to `test`: checks, audit, budgets, system tests
   checks                         checks formatting, then runs tidy, ruff, mypy, eslint, tsc and clippy
@@ -46,6 +48,7 @@ fn main() -> ExitCode {
         "test" => tests::run(rest),
         "system" => tests::run_system_tests(rest),
         "life" => life::run(rest),
+        "simulate" => simulate::run(rest),
         "cluster" => cluster::run(rest),
         "ci" => ci(),
         "checks" => checks::run(),

@@ -117,7 +117,7 @@ impl RaftId {
     /// Moves the log and the snapshots to `replaced-<old>`, then removes `old` from `raft-id`.
     fn set_aside(self, dir: &Path, old: u64) -> Result<(), OpenError> {
         let aside = dir.join(format!("replaced-{old}"));
-        fs::create_dir_all(&aside).map_err(OpenError::io("create", &aside))?;
+        files::create_folders(&aside).map_err(OpenError::io("create", &aside))?;
         for name in ["log", "snapshots"] {
             let from = dir.join(name);
             match fs::rename(&from, aside.join(name)) {

@@ -10,6 +10,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use strandline_env::files;
+
 use crate::directory::unused::{SETTINGS_MARKER, has_no_metadata};
 
 /// How release 0.6.0 reads the settings of a cluster's nodes.
@@ -38,9 +40,9 @@ pub fn stored_reading(dir: &Path) -> io::Result<Option<Reading>> {
 pub(super) fn store(dir: &Path, reading: Reading) -> io::Result<()> {
     let path = dir.join(SETTINGS_MARKER);
     match (reading, path.try_exists()?) {
-        (Reading::Current, _) => File::create(path)?.sync_all()?,
+        (Reading::Current, _) => files::flush(&File::create(path)?)?,
         (Reading::Older, true) => fs::remove_file(path)?,
         (Reading::Older, false) => return Ok(()),
     }
-    File::open(dir)?.sync_all()
+    files::flush_path(dir)
 }

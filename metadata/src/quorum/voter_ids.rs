@@ -8,9 +8,8 @@
 //! without the others. It ignores a torn file, and asks again.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +17,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
 use strandline_env::Shutdown;
+use strandline_env::files;
 use strandline_peer::{NodeIdentity, PeerOptions, PeerServer, PeerService};
 use strandline_types::{BrokerId, VoterAddress};
-use tokio::net::TcpListener;
 
 use crate::error::OpenError;
 use crate::options::ClusterOptions;
@@ -53,11 +52,7 @@ pub(super) async fn find(
     }
     let serving = Serving(Shutdown::new());
     if let Some(listener) = &cluster.listener {
-        let copy = listener
-            .as_fd()
-            .try_clone_to_owned()
-            .and_then(|descriptor| TcpListener::from_std(descriptor.into()));
-        let copy = copy.map_err(OpenError::raft)?;
+        let copy = listener.try_clone().map_err(OpenError::raft)?;
         PeerServer::start(
             copy,
             peer_options.clone(),
@@ -108,8 +103,8 @@ pub(super) async fn store(dir: &Path, voters: Vec<VoterAddress>) {
         if !fs::read_to_string(&path).is_ok_and(|stored| stored == text) {
             fs::write(&path, text)?;
         }
-        File::open(path)?.sync_all()?;
-        File::open(dir)?.sync_all()
+        files::flush_path(&path)?;
+        files::flush_path(&dir)
     });
     if let Err(error) = written
         .await

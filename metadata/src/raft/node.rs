@@ -410,7 +410,7 @@ impl RaftNode {
 fn open_files(options: &RaftNodeOptions) -> Result<(LogStore, StateMachine), OpenError> {
     let create_dir = |name: &str| {
         let path = options.dir.join(name);
-        fs::create_dir_all(&path).map_err(OpenError::io("create", &path))?;
+        strandline_env::files::create_folders(&path).map_err(OpenError::io("create", &path))?;
         Ok::<PathBuf, OpenError>(path)
     };
     let log = create_dir("log")?;

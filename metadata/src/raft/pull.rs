@@ -236,7 +236,7 @@ impl ImageStore {
     /// Opens the store in a metadata directory, and reads the image in it.
     pub(crate) fn open(dir: &Path, cluster_id: &str) -> Result<(Self, Image), OpenError> {
         let path = dir.join("snapshots");
-        std::fs::create_dir_all(&path).map_err(OpenError::io("create", &path))?;
+        strandline_env::files::create_folders(&path).map_err(OpenError::io("create", &path))?;
         let (snapshots, found) = SnapshotStore::open(&path, cluster_id)?;
         let image = found.map_or_else(|| Image::empty(cluster_id), |(_, image)| image);
         let store = Self {

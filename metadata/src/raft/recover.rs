@@ -38,7 +38,7 @@ pub(crate) async fn recover(
     let log = dir.join("log");
     let snapshots = dir.join("snapshots");
     for path in [&log, &snapshots] {
-        fs::create_dir_all(path).map_err(OpenError::io("create", path))?;
+        strandline_env::files::create_folders(path).map_err(OpenError::io("create", path))?;
     }
     let (store, found) = SnapshotStore::open(&snapshots, cluster_id)?;
     let (meta, image) =
@@ -80,7 +80,8 @@ pub(crate) async fn begin_with(
     raft_id: u64,
 ) -> Result<(), OpenError> {
     let snapshots = dir.join("snapshots");
-    fs::create_dir_all(&snapshots).map_err(OpenError::io("create", &snapshots))?;
+    strandline_env::files::create_folders(&snapshots)
+        .map_err(OpenError::io("create", &snapshots))?;
     let (store, _) = SnapshotStore::open(&snapshots, image.cluster_id())?;
     let leader_id = LeaderId {
         term: 1,
@@ -114,7 +115,7 @@ fn write_snapshot(
 /// Creates an empty log with a vote for `leader_id`, so that the node's term is not older than the
 /// snapshot's term.
 async fn begin_log(log: &Path, leader_id: LeaderId) -> Result<(), OpenError> {
-    fs::create_dir_all(log).map_err(OpenError::io("create", log))?;
+    strandline_env::files::create_folders(log).map_err(OpenError::io("create", log))?;
     let mut store = LogStore::open(log, LogStoreOptions::default(), None)?;
     let vote = Vote {
         leader_id,

@@ -141,7 +141,8 @@ impl ChunkCache {
 /// creating the directory failed.
 async fn build_on_disk(options: &ChunkCacheOptions, files: CacheFiles) -> Result<Hybrid, String> {
     let dir = options.dir.clone();
-    let made = strandline_env::spawn_blocking(move || std::fs::create_dir_all(dir)).await;
+    let made =
+        strandline_env::spawn_blocking(move || strandline_env::files::create_folders(&dir)).await;
     made.map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())?;
     build(options, Some(files))

@@ -18,18 +18,22 @@ use rustix::process::{Resource, getrlimit};
 use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_console::Connection as Client;
 use strandline_env::Clock;
+use strandline_env::sockets::{Connected, ServerSocket};
 use strandline_metadata::PeerStream;
 use strandline_net::{proxy_protocol, tls};
 use strandline_security::{AuditLog, TlsContext};
 use strandline_types::Principal;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 type Stream = Box<dyn PeerStream>;
 
+/// The pause after an error, such as a lack of file descriptors.
+const ACCEPT_BACK_OFF: Duration = Duration::from_millis(100);
+
 /// The HTTP listener. Dropping it aborts its connections.
 pub(super) struct HttpListener {
-    socket: TcpListener,
+    socket: ServerSocket,
     opening: Arc<Opening>,
     /// The oldest connection is first.
     open: VecDeque<Handle>,
@@ -57,7 +61,7 @@ struct Handle {
 }
 
 impl HttpListener {
-    pub(super) fn new(socket: TcpListener, opening: Opening) -> Self {
+    pub(super) fn new(socket: ServerSocket, opening: Opening) -> Self {
         Self {
             socket,
             opening: Arc::new(opening),
@@ -71,7 +75,15 @@ impl Listener for HttpListener {
     type Addr = Client;
 
     async fn accept(&mut self) -> (Connection, Client) {
-        let (socket, peer) = Listener::accept(&mut self.socket).await;
+        let Connected { socket, peer } = loop {
+            match self.socket.accept().await {
+                Ok(connected) => break connected,
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept HTTP connections; retrying");
+                    self.opening.clock.sleep(ACCEPT_BACK_OFF).await;
+                }
+            }
+        };
         self.open.retain(|handle| !handle.abort.is_canceled());
         while self.open.len() >= max_connections()
             && let Some(oldest) = self.open.pop_front()
@@ -103,8 +115,6 @@ fn max_connections() -> usize {
 }
 
 async fn open(mut socket: TcpStream, opening: Arc<Opening>, client: Client) -> io::Result<Stream> {
-    // A scan sends small chunks, which must not wait for an acknowledgement.
-    socket.set_nodelay(true)?;
     let Opening { tls, config, clock } = &*opening;
     if let Some(rule) = config.http_proxy_header_rule(client.remote.ip()) {
         let proxied =

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
+use strandline_env::files;
 use strandline_telemetry::{Labels, Page};
 
 pub(super) fn write(page: &mut Page, started_ms: i64) {
@@ -42,10 +43,9 @@ pub(super) fn write(page: &mut Page, started_ms: i64) {
 /// Writes the space on the file system of each directory. Omits a directory that has failed.
 pub(super) fn write_disks(page: &mut Page, directories: &[PathBuf]) {
     let disks = directories.iter().filter_map(|path| {
-        let disk = rustix::fs::statvfs(path).ok()?;
-        let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+        let disk = files::disk_space(path).ok()?;
         let labels = Labels::of("directory", path.display());
-        Some((labels, bytes(disk.f_bavail), bytes(disk.f_blocks)))
+        Some((labels, disk.available, disk.total))
     });
     let disks: Vec<_> = disks.collect();
     page.gauges(

@@ -10,6 +10,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use strandline_env::files;
 use strandline_env::{random_uuid, text};
 
 use crate::init::error::InitError;
@@ -148,7 +149,7 @@ pub(super) fn create(path: &Path, files: &[NewFile]) -> Result<(), InitError> {
         for file in files {
             write(&draft.join(&file.path), file)?;
             for folder in file.path.ancestors().skip(1) {
-                File::open(draft.join(folder))?.sync_all()?;
+                files::flush_path(&draft.join(folder))?;
             }
         }
         // If the name was taken in the meantime, the rename fails unless that folder is empty.
@@ -179,12 +180,12 @@ fn write(path: &Path, file: &NewFile) -> io::Result<()> {
         .mode(if file.is_secret { 0o600 } else { 0o644 })
         .open(path)?;
     output.write_all(file.text.as_bytes())?;
-    output.sync_all()
+    files::flush(&output)
 }
 
 fn publish(draft: &Path, path: &Path) -> io::Result<()> {
     fs::rename(draft, path)?;
-    File::open(parent(path))?.sync_all()
+    files::flush_path(parent(path))
 }
 
 fn draft_of(path: &Path) -> PathBuf {

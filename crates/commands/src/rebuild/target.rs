@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use strandline_config::BrokerConfig;
+use strandline_env::files;
 use strandline_metadata::{REBUILD_MARKER, clear_unused, has_unfinished_rebuild};
 use strandline_types::DATA_FOLDER;
 
@@ -65,7 +66,7 @@ impl Target {
                 )));
             }
         }
-        fs::create_dir_all(metadata).map_err(RebuildError::io(metadata))?;
+        files::create_folders(metadata).map_err(RebuildError::io(metadata))?;
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -123,7 +124,7 @@ impl Target {
             };
             empty().map_err(RebuildError::io(dir))?;
         }
-        fs::create_dir_all(&self.spool).map_err(RebuildError::io(&self.spool))
+        files::create_folders(&self.spool).map_err(RebuildError::io(&self.spool))
     }
 
     /// Returns the directory for the downloaded objects.
@@ -135,7 +136,7 @@ impl Target {
     pub(super) fn finish(&self) -> Result<(), RebuildError> {
         fs::remove_dir_all(&self.spool).map_err(RebuildError::io(&self.spool))?;
         for dir in &self.marker.directories {
-            let flushed = File::open(dir).and_then(|file| Ok(rustix::fs::syncfs(file)?));
+            let flushed = File::open(dir).and_then(|file| files::flush_file_system(&file));
             flushed.map_err(RebuildError::io(dir))?;
         }
         let removed = fs::remove_file(&self.path).and_then(|()| self.sync_parent());
@@ -152,12 +153,12 @@ impl Target {
             self.file.set_len(0)?;
             self.file.write_all(&text)?;
         }
-        self.file.sync_all()?;
+        files::flush(&self.file)?;
         self.sync_parent()
     }
 
     fn sync_parent(&self) -> io::Result<()> {
-        File::open(self.path.parent().unwrap_or(&self.path))?.sync_all()
+        files::flush_parent(&self.path)
     }
 }
 

@@ -6,6 +6,10 @@ use strandline_config::reference_markdown;
 
 /// Run `STRANDLINE_WRITE_DOCS=1 cargo test -p strandline-config` to regenerate the page.
 #[test]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the directory need not survive a power cut"
+)]
 fn the_reference_page_is_up_to_date() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configs.md");
     let expected = reference_markdown();

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::wakeup::{Next, Wakeup};
 use crate::clock::Clock;
+use crate::simulation;
 use crate::tasks::spawn;
 
 /// After this many rounds in which no worker did anything, a blocking wait cannot end.
@@ -25,6 +26,7 @@ thread_local! {
 }
 
 pub(super) struct Steps {
+    process_id: Option<u64>,
     /// It is locked during a step, and `None` after the last one.
     step: Mutex<Option<Step>>,
     /// Tells the task that its wait is outdated.
@@ -34,6 +36,7 @@ pub(super) struct Steps {
 impl Steps {
     pub(super) fn start(name: &'static str, clock: Clock, wakeup: Wakeup, step: Step) -> Arc<Self> {
         let steps = Arc::new(Self {
+            process_id: process_id(),
             step: Mutex::new(Some(step)),
             was_stepped: Notify::new(),
         });
@@ -87,11 +90,16 @@ impl Steps {
     }
 }
 
-/// Takes one step of each worker that is not within a step.
+fn process_id() -> Option<u64> {
+    simulation::ask(|machine| machine.process_id())
+}
+
+/// Takes one step of each worker of this process that is not within a step.
 pub(super) fn step_others() {
     let workers: Vec<_> = WORKERS.with_borrow(|all| all.iter().filter_map(Weak::upgrade).collect());
     let mut idle_rounds = IDLE_ROUNDS.get() + 1;
-    for worker in workers {
+    let own = process_id();
+    for worker in workers.iter().filter(|worker| worker.process_id == own) {
         if matches!(worker.step(), Some(Next::Step | Next::End)) {
             idle_rounds = 0;
         }

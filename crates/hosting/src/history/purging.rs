@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use strandline_env::files;
 use strandline_metadata::{Image, Metadata, Undo, UndoKey, UndoWindow};
 use strandline_partition::{Lowering, Now};
 use strandline_telemetry::data_log::{self, Event};
@@ -179,14 +180,12 @@ async fn is_store_full(host: &Host) -> bool {
     let Some(folder) = host.replicas.broker_context().store_folder.clone() else {
         return false;
     };
-    let Ok(Ok(disk)) = host.io.run(move || rustix::fs::statvfs(&folder)).await else {
+    let Ok(Ok(disk)) = host.io.run(move || files::disk_space(&folder)).await else {
         return false;
     };
     // Producers are refused before the last percent is used.
     let percent = host.config.get().strandline.disk_watermark_percent.min(98);
-    let used = disk.f_blocks.saturating_sub(disk.f_bfree);
-    used * 100 >= (used + disk.f_bavail) * percent
-        && disk.f_bavail * disk.f_frsize < LOW_SPACE_BYTES
+    disk.available < LOW_SPACE_BYTES && disk.used * 100 >= (disk.used + disk.available) * percent
 }
 
 /// Deletes the records of the changes that are final.

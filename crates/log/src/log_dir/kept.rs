@@ -161,7 +161,8 @@ impl LogDir {
         let draft = target.with_extension("part");
         let flushed = bases.partition_point(|base| *base <= kept.recovery_point);
         let saved = (|| {
-            fs::create_dir_all(&draft).map_err(|e| LogError::io("create", &*draft, e))?;
+            strandline_env::files::create_folders(&draft)
+                .map_err(|e| LogError::io("create", &*draft, e))?;
             for base in bases.iter().skip(flushed.saturating_sub(1)) {
                 let [from, to] =
                     [&kept.folder, &draft].map(|folder| SegmentFile::Log.path(folder, *base));

@@ -8,6 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use strandline_config::BrokerConfig;
+use strandline_env::files;
 
 use crate::error::ReplayError;
 
@@ -73,9 +74,9 @@ impl Directory {
 
     fn mark(&self, name: &str) -> Result<(), ReplayError> {
         let path = self.path.join(name);
-        let written = fs::create_dir_all(&self.path)
-            .and_then(|()| File::create(&path)?.sync_all())
-            .and_then(|()| File::open(&self.path)?.sync_all());
+        let written = files::create_folders(&self.path)
+            .and_then(|()| files::flush(&File::create(&path)?))
+            .and_then(|()| files::flush_path(&self.path));
         written.map_err(|source| ReplayError::File { path, source })
     }
 }

@@ -1,8 +1,9 @@
 //! File names and headers of the metadata log. Snapshots use the same header.
 
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+
+use strandline_env::files;
 
 use crate::error::OpenError;
 
@@ -99,5 +100,5 @@ pub(crate) fn log_numbers(dir: &Path) -> io::Result<Vec<u64>> {
 
 /// Makes file creations, renames and removals in a directory durable.
 pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
+    files::flush_path(dir)
 }

@@ -5,6 +5,8 @@ use std::fs::{self, File, OpenOptions};
 use std::path::Path;
 use std::sync::Arc;
 
+use strandline_env::files;
+
 use crate::error::OpenError;
 use crate::raft::wal::file::{
     FILE_HEADER_LEN, FileHeader, LOG_MAGIC, log_numbers, log_path, sync_dir,
@@ -66,7 +68,7 @@ pub(crate) fn recover(
         let file = OpenOptions::new().read(true).write(true).open(&path);
         let file = file.map_err(OpenError::io("open", &path))?;
         if end < bytes.len() {
-            let cut = file.set_len(end as u64).and_then(|()| file.sync_all());
+            let cut = file.set_len(end as u64).and_then(|()| files::flush(&file));
             cut.map_err(OpenError::io("truncate", &path))?;
             found.truncated_bytes = (bytes.len() - end) as u64;
         }

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_env::files;
 use strandline_env::{Clock, Next, Wakeup, Worker};
 
 use crate::error::OpenError;
@@ -134,7 +135,7 @@ impl Wal {
             steps: AtomicU64::default(),
             clock: Clock::system(),
         });
-        file.sync_all().map_err(OpenError::io("sync", dir))?;
+        files::flush(&file).map_err(OpenError::io("sync", dir))?;
         let mut writer = Writer {
             dir: dir.to_path_buf(),
             number,
@@ -177,7 +178,7 @@ impl Wal {
             }
             .encode(),
         )?;
-        file.sync_all()?;
+        files::flush(&file)?;
         sync_dir(dir)?;
         Ok(Arc::new(file))
     }
@@ -385,7 +386,7 @@ impl Writer {
 
     fn sync(&mut self) -> io::Result<()> {
         if self.synced != self.last {
-            self.file.sync_data()?;
+            files::flush_data(&self.file)?;
             self.synced = self.last;
         }
         Ok(())

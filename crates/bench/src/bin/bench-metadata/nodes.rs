@@ -37,7 +37,7 @@ impl Layout {
     /// Starts a voter, or an observer if `id` is not a voter.
     pub(crate) async fn open(&self, id: BrokerId) -> Outcome<Node> {
         let listener = match self.voters.iter().find(|voter| voter.node_id == id) {
-            Some(voter) => Some(TcpListener::bind(&voter.address).await?),
+            Some(voter) => Some(TcpListener::bind(&voter.address).await?.into()),
             None => None,
         };
         let shutdown = Shutdown::new();

@@ -27,6 +27,7 @@ use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use strandline_env::Clock;
+use strandline_env::files;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::admin::records::ledger::Text;
@@ -187,7 +188,7 @@ impl Shared {
         while let Some(job) = jobs.blocking_recv() {
             match job {
                 Job::Write(text) => self.write_text(&text),
-                Job::Flush(reply) => match self.file.sync_data() {
+                Job::Flush(reply) => match files::flush_data(&self.file) {
                     // InvalidInput comes from a file system that cannot flush.
                     Err(error) if error.kind() != io::ErrorKind::InvalidInput => {
                         // A later flush could succeed although the bytes are lost.

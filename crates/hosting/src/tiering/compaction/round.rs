@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, TopicConfig};
+use strandline_env::files;
 use strandline_log::CleanerOptions;
 use strandline_tiering::{
     ChainFacts, CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
@@ -206,10 +207,10 @@ impl Round {
         let dir = self.partition.log.log_dir();
         let disk = host
             .io
-            .run(move || rustix::fs::statvfs(&*dir))
+            .run(move || files::disk_space(&dir))
             .await
             .map_err(|_| TieringError::Cancelled)?;
-        let disk = disk.map_err(|error| TieringError::Scratch(error.into()))?;
+        let disk = disk.map_err(TieringError::Scratch)?;
         let memory_bytes = usize::try_from(broker.settings.log_cleaner_dedupe_buffer_size)
             .unwrap_or(usize::MAX)
             / threads;
@@ -242,7 +243,7 @@ impl Round {
             memory_bytes,
             scratch_dir: self.partition.log.log_dir().to_path_buf(),
             // The logs need the rest.
-            scratch_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) / 4 / threads as u64,
+            scratch_bytes: disk.available / 4 / threads as u64,
             max_decompressed_bytes: CleanerOptions::default().max_decompressed_bytes,
             max_bytes_per_second: broker.settings.log_cleaner_io_max_bytes_per_second
                 / threads as f64,

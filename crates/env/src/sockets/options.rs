@@ -37,9 +37,8 @@ fn is_local(local: SocketAddr, peer: SocketAddr) -> bool {
 mod tests {
     use std::net::{Ipv4Addr, Ipv6Addr};
 
-    use tokio::net::TcpListener;
-
     use super::*;
+    use crate::sockets::{ServerSocket, connect_to};
 
     fn at(ip: impl Into<std::net::IpAddr>, port: u16) -> SocketAddr {
         SocketAddr::new(ip.into(), port)
@@ -62,11 +61,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_on_this_machine_is_served_without_pacing() {
-        let listener = TcpListener::bind(at(Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let to = listener.local_addr().unwrap();
-        let client = TcpStream::connect(to).await.unwrap();
-        let (accepted, peer) = listener.accept().await.unwrap();
-        set(&accepted, peer).unwrap();
+        let listener = ServerSocket::bind("127.0.0.1", 0).await.unwrap();
+        let client = connect_to(listener.local_addr().unwrap()).await.unwrap();
+        let accepted = listener.accept().await.unwrap().socket;
 
         let options = SockRef::from(&accepted);
         assert!(accepted.nodelay().unwrap() && options.keepalive().unwrap());

@@ -1,0 +1,62 @@
+//! The workload. Its clients send raw requests, so they see each error and share no routing with the product.
+
+pub(crate) mod client;
+mod consumer;
+pub(crate) mod operator;
+mod producer;
+mod queue;
+pub(crate) mod reader;
+
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+use std::time::Duration;
+
+use futures::future::join_all;
+
+use crate::oracle::ledger::Ledger;
+use crate::oracle::progress::{Commits, Deliveries};
+use crate::oracle::topics::Place;
+use crate::world::pause;
+
+pub(crate) use producer::{JOB_GROUP, JOB_PLACE};
+pub(crate) use {consumer::committed, queue::QUEUE_PLACE};
+
+/// What all clients know.
+#[derive(Default)]
+pub(crate) struct Workload {
+    pub(crate) ledger: RefCell<Ledger>,
+    pub(crate) commits: RefCell<Commits>,
+    pub(crate) deliveries: RefCell<Deliveries>,
+    /// The producers end with their current write.
+    pub(crate) is_ending: Cell<bool>,
+}
+
+impl Workload {
+    /// Writes until [`Workload::is_ending`].
+    pub(crate) async fn produce(&self) {
+        let plain = join_all(Place::all().map(|place| producer::produce(self, place)));
+        tokio::join!(plain, producer::transact(self));
+    }
+
+    /// Never returns.
+    pub(crate) async fn consume(&self) {
+        tokio::join!(
+            consumer::consume(self),
+            queue::work_off(self),
+            reader::read_history(self),
+        );
+    }
+
+    /// Pauses a producer. Returns `false` if it must end.
+    async fn goes_on_after(&self, ms: Range<u64>) -> bool {
+        pause(ms).await;
+        !self.is_ending.get()
+    }
+
+    /// Prepares for the loss of everything after the cut that was asked for at `cut_at`.
+    pub(crate) fn rewind(&self, cut_at: Duration) {
+        self.ledger.borrow_mut().rewind(cut_at);
+        self.commits.borrow_mut().rewind();
+        self.deliveries.borrow_mut().rewind(cut_at);
+    }
+}

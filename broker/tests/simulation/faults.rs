@@ -1,0 +1,253 @@
+//! The faults of a history. An *episode* has up to three that overlap, and ends with a whole cluster.
+//!
+//! At most one fault of an episode takes data from a disk, so the cluster must lose nothing. Only a
+//! *disaster* hits all disks, and may take what came after the last cut.
+
+use std::ops::Range;
+
+use futures::future::join_all;
+use tokio::sync::RwLock;
+
+use crate::clients::{Workload, operator};
+use crate::cluster::{Cluster, NODE_IDS, Node, address_of};
+use crate::oracle::complaints;
+use crate::oracle::topics::BRIEF;
+use crate::trace::note;
+use crate::world::network::Block;
+use crate::world::store::Trouble;
+use crate::world::{chance, draw, one_of, pause};
+
+/// Some faults are shorter than a broker's session, and some are longer than the interval of the cuts.
+const DURATIONS_MS: [[u64; 2]; 3] = [[0, 2000], [2000, 15_000], [15_000, 45_000]];
+
+/// What happens to a node's process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum End {
+    Stop,
+    Kill,
+    PowerCut,
+    LostLogDisk,
+    LostDisks,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    Restart {
+        node: i32,
+        end: End,
+    },
+    RestartAll(End),
+    Freeze {
+        node: i32,
+    },
+    /// The clients still reach the node.
+    Isolate {
+        node: i32,
+    },
+    CutLink {
+        node: i32,
+        other: i32,
+    },
+    /// It affects one node or all.
+    Store {
+        node: Option<i32>,
+        trouble: Trouble,
+    },
+    DeleteAndUndelete,
+    Trim,
+}
+
+impl Fault {
+    fn harmless() -> Self {
+        let node = one_of(&NODE_IDS);
+        let end = one_of(&[End::Stop, End::Kill]);
+        let other = node % 3 + 1;
+        let store = Self::Store {
+            node: chance(50).then_some(node),
+            trouble: one_of(&[Trouble::Outage, Trouble::Errors, Trouble::Delays]),
+        };
+        one_of(&[
+            Self::Restart { node, end },
+            Self::Restart { node, end },
+            Self::RestartAll(end),
+            Self::Freeze { node },
+            Self::Isolate { node },
+            Self::CutLink { node, other },
+            store,
+            store,
+            Self::DeleteAndUndelete,
+            Self::Trim,
+        ])
+    }
+
+    fn of_a_disk() -> Self {
+        Self::Restart {
+            node: one_of(&NODE_IDS),
+            end: one_of(&[
+                End::PowerCut,
+                End::PowerCut,
+                End::LostLogDisk,
+                End::LostDisks,
+            ]),
+        }
+    }
+}
+
+fn duration_ms() -> Range<u64> {
+    let [shortest, longest] = one_of(&DURATIONS_MS);
+    shortest..longest
+}
+
+pub(crate) struct Faults<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) workload: &'a Workload,
+    /// A leap takes it for writing. A reader thus keeps a day from passing.
+    pub(crate) calendar: &'a RwLock<()>,
+}
+
+impl Faults<'_> {
+    pub(crate) async fn episode(&self) {
+        if chance(15) {
+            self.disaster(one_of(&[End::PowerCut, End::PowerCut, End::LostLogDisk]))
+                .await;
+        } else {
+            let first = if chance(50) {
+                Fault::of_a_disk()
+            } else {
+                Fault::harmless()
+            };
+            let others = (0..draw(0..3)).map(|_| Fault::harmless());
+            let faults = std::iter::once(first).chain(others).map(async |fault| {
+                pause(0..8000).await;
+                self.inject(fault).await;
+            });
+            join_all(faults).await;
+        }
+        operator::await_whole().await;
+        note("the cluster is whole");
+    }
+
+    async fn inject(&self, fault: Fault) {
+        let mut held = Vec::new();
+        for id in NODE_IDS {
+            let controls = match fault {
+                Fault::Restart { node, .. } | Fault::Freeze { node } => node == id,
+                _ => matches!(fault, Fault::RestartAll(_)),
+            };
+            if controls {
+                held.push(self.cluster.node(id).in_use.lock().await);
+            }
+        }
+        note(format_args!("{fault:?}"));
+        match fault {
+            Fault::Restart { node, end } => self.restart(self.cluster.node(node), end).await,
+            Fault::RestartAll(end) => self.restart_all(end).await,
+            Fault::Freeze { node } => {
+                self.cluster.node(node).set_frozen(true);
+                pause(duration_ms()).await;
+                self.cluster.node(node).set_frozen(false);
+            }
+            Fault::Isolate { node } => self.separate(node, &NODE_IDS).await,
+            Fault::CutLink { node, other } => self.separate(node, &[other]).await,
+            Fault::Store { node, trouble } => self.disturb_store(node, trouble).await,
+            Fault::DeleteAndUndelete => self.delete_and_undelete().await,
+            Fault::Trim => self.trim().await,
+        }
+        note(format_args!("the end of {fault:?}"));
+    }
+
+    async fn restart(&self, node: &Node, end: End) {
+        match end {
+            End::Stop => node.stop().await,
+            _ => node.kill(),
+        }
+        let silence = Block {
+            machine: node.machine.address,
+            other: None,
+        };
+        match end {
+            End::Stop | End::Kill => {}
+            End::LostLogDisk => node.machine.disk().empty("log"),
+            End::LostDisks => node.machine.disk().empty(""),
+            End::PowerCut => {
+                self.cluster.network.block(silence);
+                node.machine.lose_power();
+            }
+        }
+        pause(100..101).await;
+        pause(duration_ms()).await;
+        if end == End::PowerCut {
+            self.cluster.network.unblock(silence);
+        }
+        node.start();
+    }
+
+    async fn restart_all(&self, end: End) {
+        join_all(self.cluster.nodes().map(|node| self.restart(node, end))).await;
+    }
+
+    async fn disaster(&self, end: End) {
+        let cut_at = operator::take_cut().await;
+        note("a cut");
+        pause(0..20_000).await;
+        note(format_args!("a disaster: {end:?}"));
+        complaints::note_disaster();
+        let rewind = async {
+            // The last responses are still on their way.
+            pause(50..51).await;
+            self.workload.rewind(cut_at);
+        };
+        tokio::join!(self.restart_all(end), rewind);
+        note("the nodes have started");
+        if end == End::LostLogDisk {
+            operator::restore().await;
+        }
+    }
+
+    async fn separate(&self, node: i32, others: &[i32]) {
+        let blocks = others.iter().map(|other| Block {
+            machine: address_of(node),
+            other: Some(address_of(*other)),
+        });
+        let network = &self.cluster.network;
+        blocks.clone().for_each(|block| network.block(block));
+        pause(duration_ms()).await;
+        blocks.for_each(|block| network.unblock(block));
+    }
+
+    async fn disturb_store(&self, node: Option<i32>, trouble: Trouble) {
+        let set = |trouble| {
+            for id in NODE_IDS
+                .into_iter()
+                .filter(|id| node.is_none_or(|node| node == *id))
+            {
+                *self.cluster.node(id).path.trouble.lock() = trouble;
+            }
+        };
+        set(Some(trouble));
+        pause(duration_ms()).await;
+        set(None);
+    }
+
+    async fn delete_and_undelete(&self) {
+        let _within_the_undo_window = self.calendar.read().await;
+        if operator::try_delete(&BRIEF).await.is_none() {
+            // The deletion may still happen, once the other faults have ended.
+            operator::await_whole().await;
+        }
+        pause(duration_ms()).await;
+        operator::undelete(&BRIEF).await;
+    }
+
+    async fn trim(&self) {
+        let place = BRIEF.place(0);
+        let end = {
+            let mut ledger = self.workload.ledger.borrow_mut();
+            let end = (ledger.known_end(place) - draw(0..20) as i64).max(0);
+            let allowed = ledger.trims.entry(place).or_default();
+            *allowed = end.max(*allowed);
+            end
+        };
+        operator::try_trim(place, end).await;
+    }
+}

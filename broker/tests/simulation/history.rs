@@ -1,0 +1,84 @@
+//! One history: a few minutes of traffic and faults, with leaps that add up to a month, and then the audit.
+
+use std::cell::Cell;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use strandline_bucket::testing::FaultyStore;
+use tokio::sync::RwLock;
+
+use crate::clients::{Workload, operator};
+use crate::cluster::{Cluster, Node};
+use crate::faults::Faults;
+use crate::oracle::audit::audit;
+use crate::trace::note;
+use crate::world::machine::Machine;
+use crate::world::network::Network;
+use crate::world::scheduler::{self, Process};
+use crate::world::{DAY, HOUR, draw, pause, system};
+
+const EPISODES: usize = 3;
+const DAYS: u32 = 30;
+
+pub(crate) fn run(files: &Path) {
+    strandline_env::open_file_limit();
+    let threads = count_threads();
+    let (network, carry) = Network::new();
+    let store = FaultyStore::in_memory();
+    let machine = Machine::new("client", Ipv4Addr::new(10, 0, 1, 1).into(), None, &network);
+    let cluster = Cluster::new(files, network, Arc::clone(&store));
+    let is_done = Rc::new(Cell::new(false));
+    let done = Rc::clone(&is_done);
+    Process::start(&machine, store, async move {
+        tokio::task::spawn_local(carry);
+        Box::pin(live(&cluster)).await;
+        done.set(true);
+    });
+    scheduler::run(|| is_done.get());
+    assert_eq!(count_threads(), threads, "work has left the simulation");
+}
+
+fn count_threads() -> usize {
+    std::fs::read_dir("/proc/self/task").unwrap().count()
+}
+
+async fn live(cluster: &Cluster) {
+    cluster.nodes().for_each(Node::start);
+    operator::set_up().await;
+    let workload = &Workload::default();
+    let calendar = &RwLock::new(());
+    let faults = Faults {
+        cluster,
+        workload,
+        calendar,
+    };
+    let episodes = async {
+        for _ in 0..EPISODES {
+            pause(2000..30_000).await;
+            faults.episode().await;
+        }
+    };
+    let script = async {
+        tokio::join!(episodes, pass_days(cluster, calendar));
+        workload.is_ending.set(true);
+    };
+    let whole = async {
+        tokio::join!(script, workload.produce());
+        note("the audit");
+        audit(cluster, workload).await;
+    };
+    tokio::select! {
+        () = whole => {}
+        () = workload.consume() => {}
+    }
+}
+
+async fn pass_days(cluster: &Cluster, calendar: &RwLock<()>) {
+    while system::leapt() < DAYS * DAY {
+        pause(2000..12_000).await;
+        let _leaping = calendar.write().await;
+        cluster.leap(HOUR * draw(1..60) as u32);
+    }
+}

@@ -1,0 +1,7 @@
+//! Says what the cluster has promised, and panics when a client sees something else.
+
+pub(crate) mod audit;
+pub(crate) mod complaints;
+pub(crate) mod ledger;
+pub(crate) mod progress;
+pub(crate) mod topics;

@@ -1,0 +1,190 @@
+//! The end of a history. No fault or producer is left, so everything must be complete.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parquet::file::reader::{FileReader as _, SerializedFileReader};
+use parquet::record::Field;
+use prometheus_client::registry::Registry;
+use strandline_bucket::{Bucket, BucketOptions};
+use strandline_tiering::{VerifyProgress, verify_bucket};
+use strandline_types::Offset;
+
+use super::ledger::{Ledger, Number, Outcome};
+use super::topics::{Place, ROWS};
+use crate::clients::client::{Client, KeyType};
+use crate::clients::operator::{self, eventually};
+use crate::clients::reader::Reader;
+use crate::clients::{JOB_GROUP, JOB_PLACE, QUEUE_PLACE, Workload, committed};
+use crate::cluster::{Cluster, NODE_IDS};
+use crate::world::{DAY, HOUR, system};
+
+type Records = BTreeMap<Offset, Number>;
+
+pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
+    operator::await_whole().await;
+    await_queue(workload).await;
+    operator::take_cut().await;
+    // The last records become due for the bucket and the table.
+    cluster.leap(2 * HOUR);
+    operator::await_whole().await;
+    for place in Place::all() {
+        await_expiry(workload, place).await;
+    }
+    let mut rows = Records::new();
+    for place in Place::all() {
+        for node in NODE_IDS {
+            let records = read_replica(workload, node, place).await;
+            check_newest_values(&workload.ledger.borrow(), place, &records);
+            if place.topic == &ROWS {
+                rows = records;
+            }
+        }
+    }
+    check_job_offset(workload).await;
+    let store = Arc::clone(&cluster.store);
+    let bucket = Bucket::over_store(store, BucketOptions::default(), &mut Registry::default());
+    await_table(&bucket, &rows).await;
+    verify(&bucket).await;
+}
+
+/// Returns the committed records of a partition, as one replica serves them.
+async fn read_replica(workload: &Workload, node: i32, place: Place) -> Records {
+    let what = format!("node {node} to serve all of {place:?}");
+    eventually(&what, async || {
+        let mut reader = Reader::new(workload);
+        let mut offsets = reader.offsets(place).await?;
+        (offsets.end >= workload.ledger.borrow().known_end(place)).then_some(())?;
+        let mut records = Records::new();
+        let mut empty_responses = 0;
+        while !offsets.is_empty() {
+            let reading = reader.fetch(node, place, offsets.start, None).await?;
+            empty_responses += u32::from(reading.offsets.is_empty());
+            (empty_responses < 20).then_some(())?;
+            offsets.start = reading.offsets.end;
+            records.extend(reading.records);
+        }
+        Some(records)
+    })
+    .await
+}
+
+/// A tombstone may go, but only with the values before it.
+fn check_newest_values(ledger: &Ledger, place: Place, records: &Records) {
+    let keys = records
+        .iter()
+        .map(|(offset, number)| (&ledger.writes[*number].key, *offset));
+    let newest = BTreeMap::from_iter(keys);
+    for (offset, number) in ledger.log(place) {
+        let write = &ledger.writes[number];
+        let found = newest.get(&write.key);
+        assert!(
+            !ledger.is_committed(write) || found.is_none_or(|found| *found >= offset),
+            "revived: {place:?} has the value at {found:?}, in place of {write:?}"
+        );
+    }
+}
+
+/// A segment goes with its newest record, which may be a leap or two later than its first.
+async fn await_expiry(workload: &Workload, place: Place) {
+    let Some(retention) = place.topic.retention else {
+        return;
+    };
+    eventually(&format!("the retention of {place:?}"), async || {
+        let start = Reader::new(workload).offsets(place).await?.start;
+        let ledger = workload.ledger.borrow();
+        let mut kept = ledger.log(place).filter(|(offset, _)| *offset >= start);
+        let oldest = system::wall_time() - retention - 10 * DAY;
+        kept.all(|(_, number)| ledger.writes[number].time > oldest)
+            .then_some(())
+    })
+    .await;
+}
+
+async fn await_queue(workload: &Workload) {
+    eventually("the queue to deliver each record", async || {
+        let ledger = workload.ledger.borrow();
+        let delivered = &workload.deliveries.borrow().delivered;
+        let missing = ledger.log(QUEUE_PLACE).find(|(offset, number)| {
+            let write = &ledger.writes[*number];
+            ledger.is_committed(write)
+                && !ledger.may_be_removed(*offset, write)
+                && !delivered.contains(number)
+        });
+        missing.inspect(|(offset, _)| tracing::info!(offset, "not delivered yet"));
+        missing.is_none().then_some(())
+    })
+    .await;
+}
+
+/// The group's offset is the number of the last committed transaction.
+async fn check_job_offset(workload: &Workload) {
+    let found = eventually("the offset of the transactions", async || {
+        let mut client = Client::default();
+        let coordinator = client.coordinator(JOB_GROUP, KeyType::Group).await?;
+        committed(&mut client, coordinator, JOB_GROUP, JOB_PLACE).await
+    })
+    .await;
+    let mut ledger = workload.ledger.borrow_mut();
+    let all = BTreeSet::from_iter(ledger.writes.iter().filter_map(|write| write.transaction));
+    for transaction in all {
+        match (transaction as Offset).cmp(&found) {
+            std::cmp::Ordering::Less => {}
+            std::cmp::Ordering::Equal => {
+                ledger.decide(transaction, Outcome::Committed, "its group")
+            }
+            std::cmp::Ordering::Greater => {
+                ledger.decide(transaction, Outcome::Aborted, "its group")
+            }
+        }
+    }
+}
+
+/// The table gets each committed record once.
+async fn await_table(bucket: &Bucket, records: &Records) {
+    eventually("the table to have the committed records", async || {
+        let mut found = Vec::new();
+        for object in bucket.list("tables/", None).await.unwrap() {
+            if object.key.ends_with(".parquet") {
+                found.extend(offsets_in(bucket.get(&object.key).await.ok()?)?);
+            }
+        }
+        found.sort_unstable();
+        tracing::info!(
+            found = found.len(),
+            expected = records.len(),
+            "rows of the table"
+        );
+        found.iter().eq(records.keys()).then_some(())
+    })
+    .await;
+}
+
+/// Returns `None` for the blocker of a merge.
+fn offsets_in(file: Bytes) -> Option<Vec<Offset>> {
+    let reader = SerializedFileReader::new(file).ok()?;
+    let offsets = reader.get_row_iter(None).unwrap().map(|row| {
+        let columns = row.unwrap().into_columns();
+        match columns.into_iter().find(|(name, _)| name == "offset") {
+            Some((_, Field::Long(offset))) => offset,
+            other => panic!("a row has the offset {other:?}"),
+        }
+    });
+    Some(offsets.collect())
+}
+
+async fn verify(bucket: &Arc<Bucket>) {
+    let report = verify_bucket(bucket, 0, &VerifyProgress::default())
+        .await
+        .unwrap();
+    assert!(
+        report.findings.problems == 0,
+        "damaged bucket: {:?}",
+        report.findings.listed
+    );
+    assert!(
+        report.segments > 0 && report.runs > 0 && report.table_files > 0,
+        "unused: {report:?}"
+    );
+}

@@ -1,0 +1,45 @@
+//! Fails a history if a node logs an error that no fault explains, such as a violated invariant.
+
+use std::cell::Cell;
+use std::fmt::{self, Write as _};
+
+use tracing::field::Field;
+use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::layer::{Context, Layer};
+
+/// An outage of the store or of other nodes explains these.
+const AFTER_FAULTS: [&str; 2] = [
+    "cannot use the object store yet",
+    "this broker is unhealthy",
+];
+/// The loss of records on all disks explains these.
+const AFTER_DISASTERS: [&str; 3] = [
+    "partitions are offline, because their logs were on disks that are empty",
+    "the partition is not restored from the bucket yet",
+    "the new leader lacks committed records",
+];
+
+thread_local! {
+    static HAD_DISASTER: Cell<bool> = const { Cell::new(false) };
+}
+
+pub(crate) fn note_disaster() {
+    HAD_DISASTER.set(true);
+}
+
+pub(crate) struct Complaints;
+
+impl<S: Subscriber> Layer<S> for Complaints {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        if *event.metadata().level() != Level::ERROR {
+            return;
+        }
+        let mut line = String::new();
+        event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
+            write!(line, " {field}={value:?}").unwrap();
+        });
+        let is_in = |texts: &[&str]| texts.iter().any(|text| line.contains(text));
+        let is_explained = is_in(&AFTER_FAULTS) || HAD_DISASTER.get() && is_in(&AFTER_DISASTERS);
+        assert!(is_explained, "unexplained error:{line}");
+    }
+}

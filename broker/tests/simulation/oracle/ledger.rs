@@ -1,0 +1,235 @@
+//! Every write and transaction, and the rules for what a reader may see of them.
+//!
+//! A record's offset is fixed by its acknowledgement, or by the first reader that sees it. Likewise, a
+//! transaction's outcome is fixed by the first client that learns it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use strandline_types::Offset;
+
+use super::topics::Place;
+use crate::world::{DAY, system};
+
+/// The default of `delete.retention.ms`.
+const TOMBSTONE_LIFE: Duration = DAY;
+
+/// The position of a write in the ledger. Its record has it as a header.
+pub(crate) type Number = usize;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Write {
+    pub(crate) place: Place,
+    pub(crate) key: String,
+    pub(crate) is_tombstone: bool,
+    /// The record's timestamp.
+    pub(crate) time: Duration,
+    pub(crate) transaction: Option<usize>,
+    pub(crate) position: Option<Position>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Position {
+    pub(crate) offset: Offset,
+    known_since: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    /// The producer has not asked for a commit.
+    Open,
+    InDoubt,
+    Committed,
+    Aborted,
+    /// A disaster may have taken any part of it.
+    Torn,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Transaction {
+    outcome: Outcome,
+    known_since: Duration,
+}
+
+/// What one fetch with `read_committed` has returned.
+pub(crate) struct Reading {
+    pub(crate) place: Place,
+    /// The offsets that the reader has passed.
+    pub(crate) offsets: Range<Offset>,
+    pub(crate) records: BTreeMap<Offset, Number>,
+    /// A search returns only this key.
+    pub(crate) key: Option<String>,
+}
+
+#[derive(Default)]
+pub(crate) struct Ledger {
+    pub(crate) writes: Vec<Write>,
+    logs: BTreeMap<Place, BTreeMap<Offset, Number>>,
+    transactions: Vec<Transaction>,
+    /// The operator has asked to delete the records before these offsets.
+    pub(crate) trims: BTreeMap<Place, Offset>,
+}
+
+impl Ledger {
+    pub(crate) fn add(&mut self, write: Write) -> Number {
+        self.writes.push(write);
+        self.writes.len() - 1
+    }
+
+    /// Returns the writes whose offset is known.
+    pub(crate) fn log(&self, place: Place) -> impl DoubleEndedIterator<Item = (Offset, Number)> {
+        let log = self.logs.get(&place).into_iter().flatten();
+        log.map(|(offset, number)| (*offset, *number))
+    }
+
+    pub(crate) fn known_end(&self, place: Place) -> Offset {
+        self.log(place)
+            .next_back()
+            .map_or(0, |(offset, _)| offset + 1)
+    }
+
+    /// Notes that an acknowledgement or a reader has shown a write at this offset.
+    pub(crate) fn locate(&mut self, number: Number, place: Place, offset: Offset) {
+        let write = &mut self.writes[number];
+        let known_since = system::passed();
+        let position = *write.position.get_or_insert(Position {
+            offset,
+            known_since,
+        });
+        assert!(
+            write.place == place && position.offset == offset,
+            "moved or duplicated: {place:?} has write {number} at {offset}: {write:?}"
+        );
+        let holder = *self
+            .logs
+            .entry(place)
+            .or_default()
+            .entry(offset)
+            .or_insert(number);
+        assert!(
+            holder == number,
+            "overwritten: {place:?} has write {number} at {offset}, in place of {:?}",
+            self.writes[holder]
+        );
+    }
+
+    pub(crate) fn begin_transaction(&mut self) -> usize {
+        self.transactions.push(Transaction {
+            outcome: Outcome::Open,
+            known_since: system::passed(),
+        });
+        self.transactions.len() - 1
+    }
+
+    pub(crate) fn outcome(&self, transaction: usize) -> Outcome {
+        self.transactions[transaction].outcome
+    }
+
+    /// Notes what a producer or a reader has learned.
+    pub(crate) fn decide(&mut self, transaction: usize, outcome: Outcome, witness: &str) {
+        use Outcome::{Aborted, InDoubt, Open, Torn};
+        let known = &mut self.transactions[transaction];
+        match (known.outcome, outcome) {
+            (Torn, _) | (Aborted, InDoubt) => {}
+            (before, after) if before == after => {}
+            (Open, InDoubt | Aborted) | (InDoubt, _) => {
+                let known_since = system::passed();
+                *known = Transaction {
+                    outcome,
+                    known_since,
+                };
+            }
+            (before, _) => {
+                panic!(
+                    "torn: transaction {transaction} was {before:?}, but is {outcome:?} for {witness}"
+                )
+            }
+        }
+    }
+
+    /// Returns `true` if every reader of its offset must get the write, unless it was compacted.
+    pub(crate) fn is_committed(&self, write: &Write) -> bool {
+        (write.transaction).is_none_or(|of| self.outcome(of) == Outcome::Committed)
+    }
+
+    fn may_be_compacted(&self, offset: Offset, write: &Write) -> bool {
+        let replaces = |other: &Write| {
+            let outcome = other.transaction.map(|of| self.outcome(of));
+            (other.place == write.place && other.key == write.key)
+                && other
+                    .position
+                    .is_none_or(|position| position.offset > offset)
+                && !matches!(outcome, Some(Outcome::Open | Outcome::Aborted))
+        };
+        let has_served = write.is_tombstone && write.time + TOMBSTONE_LIFE <= system::wall_time();
+        write.place.topic.is_compacted && (has_served || self.writes.iter().any(replaces))
+    }
+
+    pub(crate) fn check_reading(&mut self, reading: &Reading) {
+        let place = reading.place;
+        for (offset, number) in &reading.records {
+            self.locate(*number, place, *offset);
+        }
+        let passed = self
+            .log(place)
+            .filter(|(offset, _)| reading.offsets.contains(offset));
+        for (offset, number) in Vec::from_iter(passed) {
+            let write = &self.writes[number];
+            let is_seen = reading.records.contains_key(&offset);
+            let is_wanted = reading.key.as_ref().is_none_or(|key| *key == write.key);
+            if !is_seen && (!is_wanted || self.may_be_compacted(offset, write)) {
+                continue;
+            }
+            let reader = format!(
+                "a reader of {:?} in {place:?}, at {offset}",
+                reading.offsets
+            );
+            match write.transaction {
+                Some(of) if is_seen => self.decide(of, Outcome::Committed, &reader),
+                Some(of) => self.decide(of, Outcome::Aborted, &reader),
+                None => assert!(is_seen, "lost: {reader}, lacks {write:?}"),
+            }
+        }
+    }
+
+    /// Returns `true` if retention or the operator may have removed the write.
+    pub(crate) fn may_be_removed(&self, offset: Offset, write: &Write) -> bool {
+        let retention = write.place.topic.retention;
+        retention.is_some_and(|retention| write.time + retention <= system::wall_time())
+            || self
+                .trims
+                .get(&write.place)
+                .is_some_and(|end| offset < *end)
+    }
+
+    pub(crate) fn check_log_start(&self, place: Place, start: Offset) {
+        for (offset, number) in self.log(place).take_while(|(offset, _)| *offset < start) {
+            let write = &self.writes[number];
+            assert!(
+                self.may_be_removed(offset, write)
+                    || !self.is_committed(write)
+                    || self.may_be_compacted(offset, write),
+                "removed early: {place:?} starts at {start}, after {write:?}"
+            );
+        }
+    }
+
+    /// Forgets what a disaster may take: all that became known after `cut_at`, when a cut was asked for.
+    pub(crate) fn rewind(&mut self, cut_at: Duration) {
+        for write in &mut self.writes {
+            if let Some(lost) = write.position.take_if(|at| at.known_since >= cut_at) {
+                self.logs
+                    .entry(write.place)
+                    .or_default()
+                    .remove(&lost.offset);
+            }
+        }
+        for transaction in &mut self.transactions {
+            let is_open = matches!(transaction.outcome, Outcome::Open | Outcome::InDoubt);
+            if is_open || transaction.known_since >= cut_at {
+                transaction.outcome = Outcome::Torn;
+            }
+        }
+    }
+}
