@@ -281,8 +281,12 @@ pub(crate) fn write_object(folder: &Path, entry: &SegmentEntry, bytes: &[u8]) ->
     replace(folder, &entry.uuid.to_string(), bytes)
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a copy need not survive a power cut"
+)]
 fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    strandline_env::files::create_folders(folder)?;
+    fs::create_dir_all(folder)?;
     let draft = Draft::write(folder.join("draft"), bytes, Readers::All)?;
     draft.rename_to(&folder.join(name)).map(drop)
 }

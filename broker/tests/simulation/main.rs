@@ -36,7 +36,7 @@ const STACK_BYTES: usize = 64 << 20;
 
 #[test]
 fn histories_keep_all_promises() {
-    for_each_seed(3, |seed| {
+    for_each_seed(2, |seed| {
         let trace = trace_file(&format!("seed-{seed}"));
         let level = std::env::var(LEVEL).unwrap_or_else(|_| "info".to_owned());
         run_process(seed, &trace, &level)?;

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use parking_lot::Mutex;
 
-use crate::huge_pages;
+use crate::{huge_pages, simulation};
 
 /// The process counts as idle if it transfers fewer than this many bytes between two checks.
 /// At such a low rate, getting the memory back from the operating system is cheap.
@@ -35,8 +35,11 @@ pub(crate) fn note_freed() {
 }
 
 /// Releases freed memory if more than `bytes` are resident. Returns the resident bytes before that, or 0
-/// if they are unknown.
+/// if they are unknown, as in a simulation.
 pub fn give_back_above(bytes: u64) -> u64 {
+    if simulation::is_active() {
+        return 0;
+    }
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());

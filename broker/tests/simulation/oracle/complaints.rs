@@ -7,10 +7,14 @@ use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-/// An outage of the store or of other nodes explains these.
-const AFTER_FAULTS: [&str; 2] = [
+/// Outages and lost disks explain these.
+const AFTER_FAULTS: [&str; 4] = [
     "cannot use the object store yet",
     "this broker is unhealthy",
+    // A broker that was paused across an undelete and the end of its window has the old metadata for a moment.
+    "a deleted topic was in use after its deletion",
+    // A follower with a new disk also sets uncommitted records aside.
+    "is_certain=false",
 ];
 /// The loss of records on all disks explains these.
 const AFTER_DISASTERS: [&str; 3] = [
