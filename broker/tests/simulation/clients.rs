@@ -48,7 +48,7 @@ impl Workload {
     }
 
     /// Pauses a producer. Returns `false` if it must end.
-    async fn goes_on_after(&self, ms: Range<u64>) -> bool {
+    async fn continues_after(&self, ms: Range<u64>) -> bool {
         pause(ms).await;
         !self.is_ending.get()
     }

@@ -6,7 +6,6 @@
     clippy::unwrap_used,
     clippy::panic,
     clippy::print_stderr,
-    clippy::indexing_slicing,
     reason = "a failure must fail the test"
 )]
 
@@ -36,6 +35,9 @@ const STACK_BYTES: usize = 64 << 20;
 
 #[test]
 fn histories_keep_all_promises() {
+    if let Ok(seed) = std::env::var(SEED) {
+        return run_history(seed.parse().unwrap());
+    }
     for_each_seed(2, |seed| {
         let trace = trace_file(&format!("seed-{seed}"));
         let level = std::env::var(LEVEL).unwrap_or_else(|_| "info".to_owned());
@@ -62,16 +64,12 @@ fn a_seed_gives_the_same_trace_twice() {
     });
 }
 
-#[test]
-#[ignore = "the other tests start it"]
-fn one_history() {
-    let Ok(seed) = std::env::var(SEED) else {
-        return;
-    };
+/// Runs in the process that [`run_process`] has started.
+fn run_history(seed: u64) {
     let variable = |name| std::env::var(name).unwrap();
     let run = move || {
         let files = PathBuf::from(variable(FILES));
-        world::system::simulate(seed.parse().unwrap(), &files);
+        world::system::simulate(seed, &files);
         let level: Level = variable(LEVEL).parse().unwrap();
         trace::begin(File::create(variable(TRACE)).unwrap(), level);
         history::run(&files);
@@ -114,7 +112,7 @@ fn run_process(seed: u64, trace: &Path, level: &str) -> Result<(), String> {
         .tempdir_in("/dev/shm")
         .map_err(|error| error.to_string())?;
     let output = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "one_history", "--ignored", "--no-capture"])
+        .args(["--exact", "histories_keep_all_promises", "--no-capture"])
         .env(SEED, seed.to_string())
         .env(TRACE, trace)
         .env(FILES, files.path())

@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::disk_space::DiskSpace;
 use crate::simulation;
 
 /// The users that may read a new file.
@@ -118,17 +119,6 @@ pub fn flush_data(file: &File) -> io::Result<()> {
 #[expect(clippy::disallowed_methods, reason = "this is the replacement")]
 pub fn flush_file_system(file: &File) -> io::Result<()> {
     simulation::ask(|machine| machine.flush_disk()).unwrap_or_else(|| Ok(rustix::fs::syncfs(file)?))
-}
-
-/// The space on a file system in bytes, as `df` shows it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DiskSpace {
-    /// It includes the part that only root may use.
-    pub total: u64,
-    /// What files occupy.
-    pub used: u64,
-    /// What an ordinary user can still write.
-    pub available: u64,
 }
 
 /// Measures the file system that has `path`.

@@ -13,6 +13,7 @@ mod batch_policy;
 mod blocking;
 mod buffers;
 mod clock;
+mod disk_space;
 mod event_loop;
 pub mod files;
 pub mod freed_memory;
@@ -36,6 +37,7 @@ pub use background::{Background, yield_on_any_thread, yield_processor};
 pub use blocking::{in_parallel, read_file, spawn_blocking};
 pub use buffers::{Buffer, BufferPool};
 pub use clock::{Clock, ManualClock, TimedOut, thread_cpu_time};
+pub use disk_space::DiskSpace;
 pub use event_loop::{EventLoop, ShortJob};
 pub use http_client::{Redirects, USER_AGENT, http_client, http_error_text};
 pub use machine::{

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 
-use crate::files::DiskSpace;
+use crate::disk_space::DiskSpace;
 
 thread_local! {
     static IS_ACTIVE: Cell<bool> = const { Cell::new(false) };

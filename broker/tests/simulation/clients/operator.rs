@@ -24,19 +24,19 @@ use crate::oracle::topics::{Place, TOPICS, Topic};
 use crate::world::{pause, system};
 
 /// Without a fault, anything must work within this time.
-const PATIENCE: Duration = Duration::from_mins(3);
+const MAX_WAIT: Duration = Duration::from_mins(3);
 const GROUP_RESOURCE: i8 = 32;
 
 /// Repeats an attempt until it succeeds. `what` says what the history has then waited for in vain.
 pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = system::passed() + PATIENCE;
+    let deadline = system::passed() + MAX_WAIT;
     loop {
         if let Some(result) = attempt().await {
             return result;
         }
         assert!(
             system::passed() < deadline,
-            "stuck: waited {PATIENCE:?} for {what}"
+            "stuck: waited {MAX_WAIT:?} for {what}"
         );
         pause(500..1500).await;
     }

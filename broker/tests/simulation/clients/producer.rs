@@ -37,9 +37,9 @@ pub(super) fn draw_key() -> String {
 
 pub(super) async fn produce(workload: &Workload, place: Place) {
     let mut producer = Producer::new(workload);
-    while workload.goes_on_after(0..500).await {
+    while workload.continues_after(0..500).await {
         if producer.init(None).await.is_some() {
-            while workload.goes_on_after(0..3000).await
+            while workload.continues_after(0..3000).await
                 && producer.write(place, None).await.is_some()
             {}
         }
@@ -55,7 +55,9 @@ pub(super) async fn transact(workload: &Workload) {
             if workload.is_ending.get() {
                 return;
             }
-            while workload.goes_on_after(0..2000).await && producer.transaction().await.is_some() {}
+            while workload.continues_after(0..2000).await && producer.transaction().await.is_some()
+            {
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::world::DAY;
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
     pub(crate) partitions: i32,
-    /// `None` keeps the records for ever.
+    /// `None` keeps the records forever.
     pub(crate) retention: Option<Duration>,
     pub(crate) is_compacted: bool,
     pub(crate) settings: &'static [(&'static str, &'static str)],

@@ -12,7 +12,7 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use strandline_env::files::DiskSpace;
+use strandline_env::DiskSpace;
 
 use super::{chance, draw, system};
 

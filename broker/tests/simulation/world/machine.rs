@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::rc::Rc;
 
 use futures::future::BoxFuture;
-use strandline_env::files::DiskSpace;
+use strandline_env::DiskSpace;
 use strandline_env::simulation::{self, Incoming};
 use strandline_env::{Shutdown, random};
 use tokio::sync::mpsc;
