@@ -8,7 +8,7 @@ use strandline_wire::messages::add_partitions_to_txn_request::{
 use strandline_wire::messages::{AddPartitionsToTxnResponse, TransactionalId};
 use strandline_wire::{StrBytes, decode_request, encode_response, parse_header};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
