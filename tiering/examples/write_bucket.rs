@@ -17,7 +17,7 @@ mod support;
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let folder = std::env::args().nth(1).unwrap();
-    strandline_env::files::create_folders(&folder).unwrap();
+    strandline_env::files::create_folders(folder.as_ref()).unwrap();
     let folder = std::path::absolute(folder).unwrap();
     released::write(&support::bucket(&format!("file://{}", folder.display()))).await;
 }

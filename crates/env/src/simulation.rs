@@ -62,6 +62,11 @@ pub fn enter(machine: Rc<dyn Machine>) {
     MACHINE.set(Some(machine));
 }
 
+#[cfg(test)]
+pub(crate) fn enter_without_machine() {
+    IS_ACTIVE.set(true);
+}
+
 #[inline]
 pub(crate) fn is_active() -> bool {
     IS_ACTIVE.get()

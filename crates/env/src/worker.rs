@@ -131,7 +131,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_simulated_worker_runs_within_a_blocking_wait_and_at_its_time() {
-        simulation::enter();
+        simulation::enter_without_machine();
         count_to(3);
 
         let clock = Clock::system();
