@@ -57,7 +57,7 @@ pub(crate) async fn write(bucket: &Arc<Bucket>) {
 }
 
 pub(crate) fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).unwrap();
+    strandline_env::files::create_folders(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
         let from = entry.unwrap().path();
         let to = to.join(from.file_name().unwrap());
