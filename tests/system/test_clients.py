@@ -200,6 +200,7 @@ def test_queues_searches_the_console_and_a_replay_broker_count(operate):
     readers = rows(admin, "client_id", "--topic", "old")
     assert 0 < readers["strandline-admin"]["bytes_out"] <= readers["strandline-console"]["bytes_out"]
 
+    site.cut()
     with contextlib.closing(ReplayBroker(site)) as replay:
         await_same(site, replay.start(), "old")
         on_replay = Commands(replay.bootstrap)

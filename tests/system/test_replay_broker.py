@@ -503,6 +503,7 @@ def test_read_only_credentials_and_an_outage_of_the_store(operate, replay, s3):
     site = operate(1, s3.settings()).start()
     site.history("orders")
     site.history("idle")
+    site.cut()
     with FaultyStore(s3) as proxy:
         broker = replay(site, settings=proxy.settings())
         proxy.down()

@@ -126,6 +126,7 @@ def test_a_directory_that_has_vanished_is_named(operate):
 def test_a_replay_broker_names_its_unusable_source(operate, s3):
     site = operate(1, s3.settings()).start()
     site.history("orders")
+    site.cut()
     with FaultyStore(s3) as store, ReplayBroker(site, settings=store.settings()) as broker:
         commands = Commands(broker.bootstrap)
         commands.run("cluster --check")
