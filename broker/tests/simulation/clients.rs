@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 mod consumer;
+mod job;
 pub(crate) mod operator;
 mod producer;
 mod queue;
@@ -16,9 +17,10 @@ use futures::future::join_all;
 use crate::oracle::ledger::Ledger;
 use crate::oracle::progress::{Commits, Deliveries};
 use crate::oracle::topics::Place;
+use crate::oracle::transactions::Remains;
 use crate::world::pause;
 
-pub(crate) use producer::{JOB_GROUP, JOB_PLACE};
+pub(crate) use job::{JOB_PLACE, JOBS};
 pub(crate) use {consumer::committed, queue::QUEUE_PLACE};
 
 /// What all clients know.
@@ -27,6 +29,7 @@ pub(crate) struct Workload {
     pub(crate) ledger: RefCell<Ledger>,
     pub(crate) commits: RefCell<Commits>,
     pub(crate) deliveries: RefCell<Deliveries>,
+    disasters: Cell<u32>,
     /// The producers end with their current write.
     pub(crate) is_ending: Cell<bool>,
 }
@@ -35,7 +38,7 @@ impl Workload {
     /// Writes until [`Workload::is_ending`].
     pub(crate) async fn produce(&self) {
         let plain = join_all(Place::all().map(|place| producer::produce(self, place)));
-        tokio::join!(plain, producer::transact(self));
+        tokio::join!(plain, join_all(JOBS.map(|job| job.run(self))));
     }
 
     /// Never returns.
@@ -54,8 +57,9 @@ impl Workload {
     }
 
     /// Prepares for the loss of everything after the cut that was asked for at `cut_at`.
-    pub(crate) fn rewind(&self, cut_at: Duration) {
-        self.ledger.borrow_mut().rewind(cut_at);
+    pub(crate) fn rewind(&self, cut_at: Duration, remains: Remains) {
+        self.disasters.update(|count| count + 1);
+        self.ledger.borrow_mut().rewind(cut_at, remains);
         self.commits.borrow_mut().rewind();
         self.deliveries.borrow_mut().rewind(cut_at);
     }

@@ -10,12 +10,14 @@ use tokio::sync::RwLock;
 
 use crate::clients::{Workload, operator};
 use crate::cluster::{Cluster, NODE_IDS, Node, address_of};
-use crate::oracle::complaints;
+use crate::oracle::ledger::Trim;
 use crate::oracle::topics::BRIEF;
+use crate::oracle::transactions::Remains;
+use crate::oracle::{audit, complaints};
 use crate::trace::note;
 use crate::world::network::Block;
 use crate::world::store::Trouble;
-use crate::world::{chance, draw, one_of, pause};
+use crate::world::{chance, draw, one_of, pause, system};
 
 /// Some faults are shorter than a broker's session, and some are longer than the interval of the cuts.
 const DURATIONS_MS: [[u64; 2]; 3] = [[0, 2000], [2000, 15_000], [15_000, 45_000]];
@@ -53,6 +55,7 @@ enum Fault {
         node: Option<i32>,
         trouble: Trouble,
     },
+    Congestion,
     DeleteAndUndelete,
     Trim,
 }
@@ -75,6 +78,8 @@ impl Fault {
             Self::CutLink { node, other },
             store,
             store,
+            Self::Congestion,
+            Self::Congestion,
             Self::DeleteAndUndelete,
             Self::Trim,
         ])
@@ -125,6 +130,7 @@ impl Faults<'_> {
         }
         operator::await_whole().await;
         note("the cluster is whole");
+        audit::check_trims(self.workload).await;
     }
 
     async fn inject(&self, fault: Fault) {
@@ -150,6 +156,11 @@ impl Faults<'_> {
             Fault::Isolate { node } => self.separate(node, &NODE_IDS).await,
             Fault::CutLink { node, other } => self.separate(node, &[other]).await,
             Fault::Store { node, trouble } => self.disturb_store(node, trouble).await,
+            Fault::Congestion => {
+                self.cluster.network.is_congested.set(true);
+                pause(5000..45_000).await;
+                self.cluster.network.is_congested.set(false);
+            }
             Fault::DeleteAndUndelete => self.delete_and_undelete().await,
             Fault::Trim => self.trim().await,
         }
@@ -187,6 +198,19 @@ impl Faults<'_> {
     }
 
     async fn disaster(&self, end: End) {
+        if chance(50) {
+            self.inject(Fault::Trim).await;
+        }
+        let remains = if end == End::PowerCut {
+            Remains::Tails
+        } else {
+            Remains::Cut
+        };
+        // After a day without a cut, the uploads no longer wait for one, and a restore may tear transactions.
+        let _same_day = match remains {
+            Remains::Cut => Some(self.calendar.read().await),
+            Remains::Tails => None,
+        };
         let cut_at = operator::take_cut().await;
         note("a cut");
         pause(0..20_000).await;
@@ -195,7 +219,7 @@ impl Faults<'_> {
         let rewind = async {
             // The last responses are still on their way.
             pause(50..51).await;
-            self.workload.rewind(cut_at);
+            self.workload.rewind(cut_at, remains);
         };
         tokio::join!(self.restart_all(end), rewind);
         note("the nodes have started");
@@ -244,10 +268,17 @@ impl Faults<'_> {
         let end = {
             let mut ledger = self.workload.ledger.borrow_mut();
             let end = (ledger.known_end(place) - draw(0..20) as i64).max(0);
-            let allowed = ledger.trims.entry(place).or_default();
+            let allowed = ledger.requested_trims.entry(place).or_default();
             *allowed = end.max(*allowed);
             end
         };
-        operator::try_trim(place, end).await;
+        if operator::try_trim(place, end).await.is_some() {
+            let at = system::passed();
+            self.workload
+                .ledger
+                .borrow_mut()
+                .trims
+                .push(Trim { place, end, at });
+        }
     }
 }

@@ -19,7 +19,7 @@ use crate::world::network::Network;
 use crate::world::scheduler::{self, Process};
 use crate::world::{DAY, HOUR, draw, pause, system};
 
-const EPISODES: usize = 3;
+const EPISODES: usize = 4;
 const DAYS: u32 = 30;
 
 pub(crate) fn run(files: &Path) {
@@ -56,7 +56,7 @@ async fn live(cluster: &Cluster) {
     };
     let episodes = async {
         for _ in 0..EPISODES {
-            pause(2000..30_000).await;
+            pause(1000..15_000).await;
             faults.episode().await;
         }
     };

@@ -5,3 +5,4 @@ pub(crate) mod complaints;
 pub(crate) mod ledger;
 pub(crate) mod progress;
 pub(crate) mod topics;
+pub(crate) mod transactions;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::io;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
@@ -15,7 +16,7 @@ use tokio::net::TcpStream;
 
 use crate::cluster::{NODE_IDS, listener_of};
 use crate::oracle::topics::Place;
-use crate::world::{one_of, pause};
+use crate::world::{chance, one_of, pause};
 
 /// The time that a request allows the broker.
 pub(crate) const TIMEOUT_MS: i32 = 10_000;
@@ -53,6 +54,19 @@ impl Client {
     where
         Q: Request<Response: Debug>,
     {
+        self.pipeline(node, version, &[request]).await?.pop()
+    }
+
+    /// Sends all requests before it reads a response.
+    pub(crate) async fn pipeline<Q>(
+        &mut self,
+        node: i32,
+        version: i16,
+        requests: &[&Q],
+    ) -> Option<Vec<Q::Response>>
+    where
+        Q: Request<Response: Debug>,
+    {
         let clock = Clock::system();
         let mut socket = match self.sockets.remove(&node) {
             Some(socket) => socket,
@@ -62,11 +76,11 @@ impl Client {
                 connecting.await.ok()?.ok()?.socket
             }
         };
-        let response = clock.timeout(RESPONSE_TIME, exchange(&mut socket, version, request));
-        let response = response.await.ok()?.ok()?;
-        tracing::debug!(node, ?response);
+        let responses = clock.timeout(RESPONSE_TIME, exchange(&mut socket, version, requests));
+        let responses = responses.await.ok()?.ok()?;
+        tracing::debug!(node, ?responses);
         self.sockets.insert(node, socket);
-        Some(response)
+        Some(responses)
     }
 
     pub(crate) async fn call_any<Q>(&mut self, version: i16, request: &Q) -> Option<Q::Response>
@@ -92,7 +106,8 @@ impl Client {
     }
 
     pub(crate) async fn leader(&mut self, place: Place) -> Option<i32> {
-        if !self.leaders.contains_key(&place) {
+        // Clients also refresh their metadata without a cause, and may then ask a stale node.
+        if !self.leaders.contains_key(&place) || chance(10) {
             let partitions = self.topic(place.topic.name).await?.partitions;
             let found = partitions
                 .iter()
@@ -115,8 +130,26 @@ impl Client {
 async fn exchange<Q: Request>(
     socket: &mut TcpStream,
     version: i16,
-    request: &Q,
-) -> std::io::Result<Q::Response> {
+    requests: &[&Q],
+) -> io::Result<Vec<Q::Response>> {
+    for (at, request) in requests.iter().enumerate() {
+        if at > 0 {
+            pause(0..30).await;
+        }
+        socket.write_all(&frame_of(version, *request)).await?;
+    }
+    let mut responses = Vec::new();
+    for _ in requests {
+        let mut frame = vec![0; socket.read_u32().await? as usize];
+        socket.read_exact(&mut frame).await?;
+        let mut frame = Bytes::from(frame);
+        m::ResponseHeader::decode(&mut frame, Q::Response::header_version(version)).unwrap();
+        responses.push(Q::Response::decode(&mut frame, version).unwrap());
+    }
+    Ok(responses)
+}
+
+fn frame_of<Q: Request>(version: i16, request: &Q) -> Vec<u8> {
     let header = m::RequestHeader::default()
         .with_request_api_key(Q::KEY)
         .with_request_api_version(version)
@@ -129,10 +162,5 @@ async fn exchange<Q: Request>(
     let mut frame = Vec::new();
     frame.put_u32(body.len() as u32);
     frame.extend(body);
-    socket.write_all(&frame).await?;
-    let mut frame = vec![0; socket.read_u32().await? as usize];
-    socket.read_exact(&mut frame).await?;
-    let mut frame = Bytes::from(frame);
-    m::ResponseHeader::decode(&mut frame, Q::Response::header_version(version)).unwrap();
-    Ok(Q::Response::decode(&mut frame, version).unwrap())
+    frame
 }

@@ -15,6 +15,7 @@ use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, List
 use super::Workload;
 use super::client::{Client, succeeded, text};
 use super::producer::draw_key;
+use crate::cluster::NODE_IDS;
 use crate::oracle::ledger::{Number, Reading};
 use crate::oracle::topics::Place;
 use crate::world::{chance, draw, one_of, pause};
@@ -92,6 +93,11 @@ impl<'a> Reader<'a> {
         let aborted = AbortedBatches::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
         let mut reading = self.decode(place, from, partition.records.unwrap_or_default(), aborted);
         reading.key = key.map(str::to_owned);
+        let unstable = reading.records.range(partition.last_stable_offset..).next();
+        assert!(
+            unstable.is_none(),
+            "unstable: node {node} serves {unstable:?} of {place:?}, beyond its last stable offset"
+        );
         self.workload.ledger.borrow_mut().check_reading(&reading);
         Some(reading)
     }
@@ -133,12 +139,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Reads or searches some old records now and then.
+/// Reads or searches some old records now and then, on any replica.
 pub(super) async fn read_history(workload: &Workload) {
     let places = Vec::from_iter(Place::all());
     let mut reader = Reader::new(workload);
     loop {
-        pause(0..3000).await;
+        pause(0..1000).await;
         if read_somewhere(&mut reader, one_of(&places)).await.is_none() {
             reader.client.back_off().await;
         }
@@ -152,9 +158,9 @@ async fn read_somewhere(reader: &mut Reader<'_>, place: Place) -> Option<()> {
         .filter(|offsets| !offsets.is_empty())?;
     let mut next = draw(offsets.start as u64..offsets.end as u64) as Offset;
     let key = chance(50).then(draw_key);
-    let leader = reader.client.leader(place).await?;
+    let node = one_of(&NODE_IDS);
     for _ in 0..3 {
-        next = (reader.fetch(leader, place, next, key.as_deref()).await?)
+        next = (reader.fetch(node, place, next, key.as_deref()).await?)
             .offsets
             .end;
     }

@@ -1,6 +1,7 @@
 //! The end of a history. No fault or producer is left, so everything must be complete.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,12 +12,13 @@ use strandline_bucket::{Bucket, BucketOptions};
 use strandline_tiering::{VerifyProgress, verify_bucket};
 use strandline_types::Offset;
 
-use super::ledger::{Ledger, Number, Outcome};
+use super::ledger::{Ledger, Number};
 use super::topics::{Place, ROWS};
+use super::transactions::Outcome;
 use crate::clients::client::{Client, KeyType};
 use crate::clients::operator::{self, eventually};
 use crate::clients::reader::Reader;
-use crate::clients::{JOB_GROUP, JOB_PLACE, QUEUE_PLACE, Workload, committed};
+use crate::clients::{JOB_PLACE, JOBS, QUEUE_PLACE, Workload, committed};
 use crate::cluster::{Cluster, NODE_IDS};
 use crate::world::{DAY, HOUR, system};
 
@@ -42,7 +44,10 @@ pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
             }
         }
     }
-    check_job_offset(workload).await;
+    for job in JOBS {
+        check_job_offset(workload, job.name).await;
+    }
+    workload.ledger.borrow().check_transactions_are_whole();
     let store = Arc::clone(&cluster.store);
     let bucket = Bucket::over_store(store, BucketOptions::default(), &mut Registry::default());
     await_table(&bucket, &rows).await;
@@ -86,6 +91,21 @@ fn check_newest_values(ledger: &Ledger, place: Place, records: &Records) {
     }
 }
 
+/// Checks that no trimmed record has returned, before retention could hide that.
+pub(crate) async fn check_trims(workload: &Workload) {
+    let trims = workload.ledger.borrow().trims.clone();
+    for trim in trims {
+        let offsets = eventually("a log start", async || {
+            Reader::new(workload).offsets(trim.place).await
+        })
+        .await;
+        assert!(
+            offsets.start >= trim.end,
+            "revived: the log has {offsets:?}, after {trim:?}"
+        );
+    }
+}
+
 /// A segment goes with its newest record, which may be a leap or two later than its first.
 async fn await_expiry(workload: &Workload, place: Place) {
     let Some(retention) = place.topic.retention else {
@@ -119,24 +139,19 @@ async fn await_queue(workload: &Workload) {
 }
 
 /// The group's offset is the number of the last committed transaction.
-async fn check_job_offset(workload: &Workload) {
+async fn check_job_offset(workload: &Workload, job: &str) {
     let found = eventually("the offset of the transactions", async || {
         let mut client = Client::default();
-        let coordinator = client.coordinator(JOB_GROUP, KeyType::Group).await?;
-        committed(&mut client, coordinator, JOB_GROUP, JOB_PLACE).await
+        let coordinator = client.coordinator(job, KeyType::Group).await?;
+        committed(&mut client, coordinator, job, JOB_PLACE).await
     })
     .await;
-    let mut ledger = workload.ledger.borrow_mut();
-    let all = BTreeSet::from_iter(ledger.writes.iter().filter_map(|write| write.transaction));
-    for transaction in all {
-        match (transaction as Offset).cmp(&found) {
-            std::cmp::Ordering::Less => {}
-            std::cmp::Ordering::Equal => {
-                ledger.decide(transaction, Outcome::Committed, "its group")
-            }
-            std::cmp::Ordering::Greater => {
-                ledger.decide(transaction, Outcome::Aborted, "its group")
-            }
+    let transactions = &mut workload.ledger.borrow_mut().transactions;
+    for number in transactions.of(job) {
+        match (number as Offset).cmp(&found) {
+            Ordering::Less => {}
+            Ordering::Equal => transactions.decide(number, Outcome::Committed, "its group"),
+            Ordering::Greater => transactions.decide(number, Outcome::Aborted, "its group"),
         }
     }
 }

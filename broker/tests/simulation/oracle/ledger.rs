@@ -1,7 +1,6 @@
-//! Every write and transaction, and the rules for what a reader may see of them.
+//! Every write, and the rules for what a reader may see of them.
 //!
-//! A record's offset is fixed by its acknowledgement, or by the first reader that sees it. Likewise, a
-//! transaction's outcome is fixed by the first client that learns it.
+//! A record's offset is fixed by its acknowledgement, or by the first reader that sees it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use strandline_types::Offset;
 
 use super::topics::Place;
+use super::transactions::{Outcome, Remains, Transactions};
 use crate::world::{DAY, system};
 
 /// The default of `delete.retention.ms`.
@@ -35,21 +35,12 @@ pub(crate) struct Position {
     known_since: Duration,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Outcome {
-    /// The producer has not asked for a commit.
-    Open,
-    InDoubt,
-    Committed,
-    Aborted,
-    /// A disaster may have taken any part of it.
-    Torn,
-}
-
+/// A trim that was acknowledged.
 #[derive(Debug, Clone, Copy)]
-struct Transaction {
-    outcome: Outcome,
-    known_since: Duration,
+pub(crate) struct Trim {
+    pub(crate) place: Place,
+    pub(crate) end: Offset,
+    pub(crate) at: Duration,
 }
 
 /// What one fetch with `read_committed` has returned.
@@ -66,9 +57,10 @@ pub(crate) struct Reading {
 pub(crate) struct Ledger {
     pub(crate) writes: Vec<Write>,
     logs: BTreeMap<Place, BTreeMap<Offset, Number>>,
-    transactions: Vec<Transaction>,
+    pub(crate) transactions: Transactions,
     /// The operator has asked to delete the records before these offsets.
-    pub(crate) trims: BTreeMap<Place, Offset>,
+    pub(crate) requested_trims: BTreeMap<Place, Offset>,
+    pub(crate) trims: Vec<Trim>,
 }
 
 impl Ledger {
@@ -114,48 +106,14 @@ impl Ledger {
         );
     }
 
-    pub(crate) fn begin_transaction(&mut self) -> usize {
-        self.transactions.push(Transaction {
-            outcome: Outcome::Open,
-            known_since: system::passed(),
-        });
-        self.transactions.len() - 1
-    }
-
-    pub(crate) fn outcome(&self, transaction: usize) -> Outcome {
-        self.transactions[transaction].outcome
-    }
-
-    /// Notes what a producer or a reader has learned.
-    pub(crate) fn decide(&mut self, transaction: usize, outcome: Outcome, witness: &str) {
-        use Outcome::{Aborted, InDoubt, Open, Torn};
-        let known = &mut self.transactions[transaction];
-        match (known.outcome, outcome) {
-            (Torn, _) | (Aborted, InDoubt) => {}
-            (before, after) if before == after => {}
-            (Open, InDoubt | Aborted) | (InDoubt, _) => {
-                let known_since = system::passed();
-                *known = Transaction {
-                    outcome,
-                    known_since,
-                };
-            }
-            (before, _) => {
-                panic!(
-                    "torn: transaction {transaction} was {before:?}, but is {outcome:?} for {witness}"
-                )
-            }
-        }
-    }
-
     /// Returns `true` if every reader of its offset must get the write, unless it was compacted.
     pub(crate) fn is_committed(&self, write: &Write) -> bool {
-        (write.transaction).is_none_or(|of| self.outcome(of) == Outcome::Committed)
+        (write.transaction).is_none_or(|of| self.transactions.outcome(of) == Outcome::Committed)
     }
 
     fn may_be_compacted(&self, offset: Offset, write: &Write) -> bool {
         let replaces = |other: &Write| {
-            let outcome = other.transaction.map(|of| self.outcome(of));
+            let outcome = other.transaction.map(|of| self.transactions.outcome(of));
             (other.place == write.place && other.key == write.key)
                 && other
                     .position
@@ -186,8 +144,8 @@ impl Ledger {
                 reading.offsets
             );
             match write.transaction {
-                Some(of) if is_seen => self.decide(of, Outcome::Committed, &reader),
-                Some(of) => self.decide(of, Outcome::Aborted, &reader),
+                Some(of) if is_seen => self.transactions.decide(of, Outcome::Committed, &reader),
+                Some(of) => self.transactions.decide(of, Outcome::Aborted, &reader),
                 None => assert!(is_seen, "lost: {reader}, lacks {write:?}"),
             }
         }
@@ -198,7 +156,7 @@ impl Ledger {
         let retention = write.place.topic.retention;
         retention.is_some_and(|retention| write.time + retention <= system::wall_time())
             || self
-                .trims
+                .requested_trims
                 .get(&write.place)
                 .is_some_and(|end| offset < *end)
     }
@@ -216,7 +174,7 @@ impl Ledger {
     }
 
     /// Forgets what a disaster may take: all that became known after `cut_at`, when a cut was asked for.
-    pub(crate) fn rewind(&mut self, cut_at: Duration) {
+    pub(crate) fn rewind(&mut self, cut_at: Duration, remains: Remains) {
         for write in &mut self.writes {
             if let Some(lost) = write.position.take_if(|at| at.known_since >= cut_at) {
                 self.logs
@@ -225,11 +183,23 @@ impl Ledger {
                     .remove(&lost.offset);
             }
         }
-        for transaction in &mut self.transactions {
-            let is_open = matches!(transaction.outcome, Outcome::Open | Outcome::InDoubt);
-            if is_open || transaction.known_since >= cut_at {
-                transaction.outcome = Outcome::Torn;
-            }
+        self.trims.retain(|trim| trim.at < cut_at);
+        self.transactions.rewind(cut_at, remains);
+    }
+
+    /// Call this after all partitions were read.
+    pub(crate) fn check_transactions_are_whole(&self) {
+        for write in self
+            .writes
+            .iter()
+            .filter(|write| write.transaction.is_some())
+        {
+            let is_excused =
+                self.may_be_removed(Offset::MAX, write) || self.may_be_compacted(-1, write);
+            assert!(
+                write.position.is_some() || !self.is_committed(write) || is_excused,
+                "torn: a committed transaction lacks {write:?}"
+            );
         }
     }
 }

@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{pause, system};
+use super::{chance, one_of, pause, system};
 
 const BACKLOG: usize = 1024;
 /// TCP gives up bytes that it could not deliver for this long.
@@ -66,6 +66,8 @@ pub(crate) struct Network {
     blocks: watch::Sender<Vec<Block>>,
     attempts: mpsc::Sender<Attempt>,
     last_port: Cell<u16>,
+    /// Some packets take seconds, or their connection is reset.
+    pub(crate) is_congested: Cell<bool>,
 }
 
 impl Network {
@@ -77,6 +79,7 @@ impl Network {
             blocks: watch::Sender::default(),
             attempts,
             last_port: Cell::new(0),
+            is_congested: Cell::new(false),
         });
         let own = Rc::clone(&network);
         let work = async move {
@@ -127,6 +130,12 @@ impl Network {
     async fn travel(&self, from: IpAddr, to: IpAddr) -> io::Result<()> {
         pause(1..4).await;
         let sent = system::wall_time();
+        if self.is_congested.get() && chance(3) {
+            if chance(20) {
+                return Err(io::ErrorKind::ConnectionReset.into());
+            }
+            pause(0..one_of(&[200, 3000, 40_000])).await;
+        }
         let is_open = |all: &Vec<Block>| !all.iter().any(|block| block.separates(from, to));
         self.blocks.subscribe().wait_for(is_open).await.unwrap();
         match system::wall_time() - sent < RETRANSMISSION_TIME {
