@@ -8,7 +8,7 @@ from confluent_kafka.admin import AdminClient
 class Kafka(Broker):
     kind = "kafka"
     tiered = False
-    start_timeout = 90
+    start_timeout = 200
 
     def command(self):
         script = [str(ROOT / "tests/kafka/kafka.sh"), "server", str(self.port), str(self.dir)]

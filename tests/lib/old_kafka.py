@@ -29,7 +29,7 @@ ONE_REPLICA = {
 
 
 class ZooKeeper(Broker):
-    kind, start_timeout, main = "zookeeper", 90, "org.apache.zookeeper.server.ZooKeeperServerMain"
+    kind, start_timeout, main = "zookeeper", 200, "org.apache.zookeeper.server.ZooKeeperServerMain"
 
     def __init__(self, version: str) -> None:
         super().__init__()

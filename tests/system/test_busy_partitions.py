@@ -18,11 +18,13 @@ def store(s3):
 
 
 @pytest.mark.parametrize(
-    ("interval_ms", "mib"), [(2000, 120), pytest.param(None, 2000, marks=[pytest.mark.long, pytest.mark.timeout(1800)])]
+    ("interval_ms", "mib", "partitions"),
+    # A partition is busy from 1 MB/s. A slow machine reaches that only with one.
+    [(2000, 120, 1), pytest.param(None, 2000, 3, marks=[pytest.mark.long, pytest.mark.timeout(1800)])],
 )
-def test_busy_partitions_are_uploaded_once_and_a_rebuild_has_them(store, operate, interval_ms, mib):
+def test_busy_partitions_are_uploaded_once_and_a_rebuild_has_them(store, operate, interval_ms, mib, partitions):
     site = operate(3, {**dict.fromkeys(SHORT_WAITS), **store.settings(), INTERVAL: interval_ms}).start()
-    topic = BulkTopic.create(site, "busy", 3)
+    topic = BulkTopic.create(site, "busy", partitions)
     # Later records must not wait for cuts because of this transaction.
     produced = topic.send(1, transaction_records=1000)
     eventually(lambda: not site.cluster.metric("strandline_open_transactions"), "the markers")

@@ -24,8 +24,7 @@ from strandline import COMPLAINT, EXPECTED_LINES
 
 ADMIN = "--command-config prod/admin.properties"
 FIRST_ORDERS = [str(number) for number in range(1, 1001)]
-# On a busy machine, the check of the bucket outlasts the start, and ends in the background.
-EXPECTED = (*EXPECTED_LINES, *EXPECTED_IN_A_CLUSTER, *EXPECTED_AFTER_FAULTS, "starting without the object store")
+EXPECTED = (*EXPECTED_LINES, *EXPECTED_IN_A_CLUSTER, *EXPECTED_AFTER_FAULTS)
 
 
 @pytest.fixture
