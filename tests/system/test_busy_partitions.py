@@ -19,7 +19,7 @@ def store(s3):
 
 @pytest.mark.parametrize(
     ("interval_ms", "mib", "partitions"),
-    # A partition is busy from 1 MB/s. A slow machine reaches that only with one.
+    # A partition is busy from 500 kB/s. A slow machine reaches that only with one.
     [(2000, 120, 1), pytest.param(None, 2000, 3, marks=[pytest.mark.long, pytest.mark.timeout(1800)])],
 )
 def test_busy_partitions_are_uploaded_once_and_a_rebuild_has_them(store, operate, interval_ms, mib, partitions):
