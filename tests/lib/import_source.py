@@ -119,6 +119,13 @@ class SecuredSource(Source):
             "sasl.jaas.config": f'{PLAIN} username="{user}" password="{secret or password(user)}";',
         }
 
+    def await_login(self) -> None:
+        """Waits for the first login over TLS, which takes a busy JVM longer than a command waits."""
+        user = next(iter(PLAIN_USERS))
+        tls = {"bootstrap.servers": self.sasl, "security.protocol": "SASL_SSL", "ssl.ca.location": str(self.trust_store)}
+        login = {"sasl.mechanism": "PLAIN", "sasl.username": user, "sasl.password": password(user)}
+        AdminClient(tls | login).list_topics(timeout=LIMIT_S)
+
     def allow(self, user: str, operations: str, *resource: str) -> None:
         """Adds ACLs, and waits until the broker has them."""
         before = self.run("acls", "list")

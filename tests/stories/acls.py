@@ -201,7 +201,7 @@ def regular_expressions(check, broker, address):  # N-3
 def real_clients(check, broker, address, folder):
     def story(name):
         load.create(broker, topic := f"app-{name}", retention_ms=-1)
-        client, rows = Client(name, address, 60, login("alice")), ledger.rows(0, 20)
+        client, rows = Client(name, address, security=login("alice")), ledger.rows(0, 20)
         client.produce(topic, "none", ledger.write(folder / topic, rows))
         client.consume(topic, topic, folder / f"{topic}.read", len(rows))
         ledger.compare(ledger.read(folder / f"{topic}.read"), rows, "consumed", ("key", "value"))

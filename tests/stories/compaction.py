@@ -102,7 +102,7 @@ def tools(broker):
     tool("ConsoleProducer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--reader-property", "parse.key=true",
          input="\n".join(lines) + "\n")
     # The last value of each key is present, whether or not compaction has run.
-    output = tool("ConsoleConsumer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--from-beginning", "--timeout-ms", 4000,
+    output = tool("ConsoleConsumer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--from-beginning", "--timeout-ms", 20000,
                 "--formatter-property", "print.key=true", may_fail=True)
     last = dict(line.split("\t") for line in output.splitlines() if line.startswith("k"))
     equal(last, dict(line.split("\t") for line in lines), "the table that the console consumer saw")

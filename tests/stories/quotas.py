@@ -75,7 +75,7 @@ def real_clients(check, broker, logins, folder):
         ledger.compare(found, rows, "consumed", ("key", "value"))
 
     def java():
-        Client("java", logins, 60, credentials("PLAIN", "carol")).produce("java", "none", ledger.write(folder / "rows", rows[:2]))
+        Client("java", logins, security=credentials("PLAIN", "carol")).produce("java", "none", ledger.write(folder / "rows", rows[:2]))
         ledger.compare(load.read_all(broker, "java", fetch_wait_max_ms=10), rows[:2], "produced", ("key", "value"))
 
     for topic in ("librdkafka", "java", "filled"):

@@ -137,7 +137,7 @@ def clients(check, broker, address, folder):
         if is_encrypted:
             security.update({"security.protocol": "SASL_SSL", "ssl.truststore.location": str(folder / "ca.pem")})
         load.create(broker, topic, retention_ms=-1)
-        Client(name, address["SASL_SSL" if is_encrypted else "SASL_PLAINTEXT"], 60, security).produce(topic, "none", ledger.write(folder / topic, sent))
+        Client(name, address["SASL_SSL" if is_encrypted else "SASL_PLAINTEXT"], security=security).produce(topic, "none", ledger.write(folder / topic, sent))
         ledger.compare(load.read_all(broker, topic, fetch_wait_max_ms=10), sent, "produced", ("key", "value"))
 
     # kcat cannot send a signed token.
@@ -202,7 +202,7 @@ def wrong_passwords(check, address, folder):
                 error.code() == KafkaError._AUTHENTICATION and "invalid credentials" in error.str() for error in errors), f"an error of {mechanism}")
             del producer
     with check("java reports a wrong password as an authentication failure"):
-        client, said = Client("java", address, 60, credentials("SCRAM-SHA-512", **{"sasl.password": "wrong"})), "no error"
+        client, said = Client("java", address, security=credentials("SCRAM-SHA-512", **{"sasl.password": "wrong"})), "no error"
         try:
             client.produce("denied", "none", ledger.write(folder / "denied", ledger.rows(0, 1)))
         except Failed as error:

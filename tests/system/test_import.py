@@ -66,6 +66,7 @@ KEPT_ON_THE_WAY_BACK = {
 def kafka():
     source = SecuredSource()
     with source.node:
+        source.await_login()
         source.run("users", "set", "importer", stdin=password("importer"))
         yield source
 

@@ -28,6 +28,7 @@ def msk():
     source.node.settings |= {SETTING: "true", "delegation.token.secret.key": "key", "unclean.leader.election.enable": "true"}
     source.node.settings |= {"group.initial.rebalance.delay.ms": 0}
     with source.node:
+        source.await_login()
         source.run("users", "set", "importer", stdin=password("importer"))
         yield source
 
