@@ -124,7 +124,7 @@ class SecuredSource(Source):
         user = next(iter(PLAIN_USERS))
         tls = {"bootstrap.servers": self.sasl, "security.protocol": "SASL_SSL", "ssl.ca.location": str(self.trust_store)}
         login = {"sasl.mechanism": "PLAIN", "sasl.username": user, "sasl.password": password(user)}
-        AdminClient(tls | login).list_topics(timeout=LIMIT_S)
+        AdminClient({**tls, **login}).list_topics(timeout=LIMIT_S)
 
     def allow(self, user: str, operations: str, *resource: str) -> None:
         """Adds ACLs, and waits until the broker has them."""
