@@ -3,10 +3,10 @@
 # coverage and comparisons to libFuzzer. Dependencies are not instrumented, so they are shared with the test build.
 case "$CARGO_PKG_NAME" in
   # No target runs these crates. They are only dependencies of the others.
-  strandline-balancer | strandline-bucket | strandline-client | strandline-fetch-session | strandline-hosting | strandline-net | \
+  strandline-balancer | strandline-bucket | strandline-calls | strandline-client | strandline-cut-writer | strandline-fetch-session | strandline-hosting | strandline-net | \
     strandline-partition | strandline-replication | strandline-telemetry | strandline-transaction-coordinator) exec clippy-driver "$@" ;;
   # The decoders are a small part of these crates, and optimising all of them takes too long.
-  strandline-commands | strandline-console | strandline-lake | strandline-log | strandline-node | strandline-tiering) level=0 ;;
+  strandline-commands | strandline-console | strandline-lake | strandline-log | strandline-text | strandline-tiering) level=0 ;;
   *) level=1 ;;
 esac
 exec clippy-driver "$@" -Copt-level=$level -Ccodegen-units=1 --cfg fuzzing -Cpasses=sancov-module \

@@ -23,16 +23,17 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use strandline_calls::form::{self, Incoming};
+use strandline_calls::old_forms::OldForm;
+use strandline_calls::{Raw, Refusal, unavailable};
 use strandline_net::{
     ClientConnection, ConnectionTask, FREE_BYTES, Greeting, Outcome, Part, RefusedClient, Service,
     Slot,
 };
-use strandline_node::call::form::{self, Incoming};
-use strandline_node::call::old_forms::OldForm;
-use strandline_node::call::{Raw, Refusal, unavailable};
 use strandline_reports::clients::ServedRequest;
-use strandline_wire::messages as m;
-use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
+use strandline_wire::{
+    Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request, messages as m,
+};
 
 use crate::api::admin::{
     alter_configs, alter_partition_reassignments, alter_replica_log_dirs, create_partitions,
@@ -49,9 +50,9 @@ use crate::api::groups::{
     consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, heartbeat,
     join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
 };
-use crate::api::records::produce::ProduceSession;
+use crate::api::records::produce::{self, ProduceSession};
 use crate::api::records::{
-    delete_records, fetch, list_offsets, list_offsets_v0, offset_for_leader_epoch, produce,
+    delete_records, fetch, list_offsets, list_offsets_v0, offset_for_leader_epoch,
     share_acknowledge, share_fetch,
 };
 use crate::api::security::audit::Audited;

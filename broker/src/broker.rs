@@ -3,19 +3,19 @@
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use strandline_calls::{Refusal, unavailable};
 use strandline_config::LiveConfig;
 use strandline_console::Console;
+use strandline_cut_writer::Participant;
 use strandline_env::{Clock, Pool, Tasks};
 use strandline_fetch_session::FetchSessions;
-use strandline_hosting::{
-    CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, Tables,
-};
+use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
 use strandline_import::Importer;
 use strandline_log::TailBudget;
 use strandline_metadata::{CreateTopics, CreatedTopic, Image, Metadata, NewTopic, RequestError};
 use strandline_net::{Network, OpenListeners};
-use strandline_node::call::{Refusal, unavailable};
 use strandline_replay::Replay;
+use strandline_tables::Tables;
 use strandline_types::{BrokerId, TopicPartition};
 use strandline_zones::{Parcels, Zones};
 use tokio::sync::Semaphore;
@@ -27,9 +27,9 @@ use crate::cluster::last_contact::LastContact;
 use crate::cluster::leaving_brokers::LeavingBrokers;
 use crate::cluster::links::{BrokerPeers, Links};
 use crate::cluster::peers::Peers;
-use crate::coordinators::settings;
-use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
-use crate::export::Participant;
+use crate::coordinators::{
+    GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators, settings,
+};
 use crate::lag::state::LagState;
 use crate::long_requests::LongRequests;
 use crate::observability::metrics::BrokerMetrics;
@@ -78,7 +78,7 @@ pub(crate) struct Broker {
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) new_producers: NewProducers,
     pub(crate) balancer: Arc<Balancer>,
-    pub(crate) export: Arc<Participant>,
+    pub(crate) cuts: Arc<Participant>,
     pub(crate) followed: Followed,
     pub(crate) zones: Zones,
     /// `None` without a bucket.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use strandline_calls::{Call, Raw, Refusal, UserRequest, unavailable};
 use strandline_config::HTTP_LISTENER;
 use strandline_console::{
     Backend, Caller, Console, GroupLag, KeySetFault, Node, Recovery, TopicCounters,
@@ -14,7 +15,6 @@ use strandline_console::{
 use strandline_env::Shutdown;
 use strandline_metadata::{Image, Requester};
 use strandline_net::{ClientConnection, Greeting, RefusalCause, RefusedClient};
-use strandline_node::call::{Call, Raw, Refusal, UserRequest, unavailable};
 use strandline_reports::clients::{ClientQuery, Clients, Connections, Disconnection, Selection};
 use strandline_reports::groups::GroupReport;
 use strandline_reports::health::StoreFault;
@@ -262,7 +262,10 @@ impl Backend for BrokerBackend {
     }
 
     fn recovery(&self) -> Recovery {
-        self.broker.export.recovery()
+        Recovery {
+            point_ms: self.broker.cuts.recovery_point_ms(),
+            kept_cuts: self.broker.cuts.kept_cuts(),
+        }
     }
 
     fn min_in_sync<'a>(&'a self, image: &'a Image) -> Box<dyn Fn(&str) -> usize + 'a> {

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
+use strandline_calls::import::{Command, Report};
+use strandline_calls::{Refusal, unavailable};
 use strandline_env::Shutdown;
 use strandline_group_coordinator::{
     FetchedOffset, GroupError, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic,
@@ -12,8 +14,6 @@ use strandline_group_coordinator::{
 };
 use strandline_import::{Backend, Commits, Committed, GroupOffsets, Importer, Node, Progress};
 use strandline_metadata::Image;
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, TopicId};
 
@@ -22,8 +22,8 @@ use crate::cluster::auto_create;
 use crate::cluster::calls::TIMEOUT;
 use crate::cluster::peers::Peers;
 
-strandline_node::calls! {
-    /// Makes the exporter execute an operator's command.
+strandline_calls::calls! {
+    /// Makes the cut coordinator execute an operator's command.
     pub(crate) ExecuteImport(Box<Command>) -> Report, "exporter_import";
     /// Applies the newest metadata and this share of the rate limit. Without one, it also returns the source's last ACLs.
     pub(crate) ImportProgress(Option<u64>) -> Progress, "import_progress";

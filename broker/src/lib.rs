@@ -13,7 +13,6 @@ mod console;
 mod coordinators;
 mod error_codes;
 mod error_names;
-mod export;
 mod file_reads;
 mod history;
 mod import;

@@ -36,8 +36,7 @@ mod tls;
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
-use strandline_node::stop_signal;
+use strandline_env::{Clock, stop_signal};
 use strandline_replay::{ReplayOptions, is_replay_directory};
 use strandline_telemetry::summarise_log;
 
@@ -57,7 +56,7 @@ const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs a broker until it receives a stop signal or fails.
 pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
-    strandline_node::check_directories(&config)?;
+    strandline_hosting::check_directories(&config)?;
     if is_replay_directory(&config.metadata_log_dir) {
         return Err(ServerError::ReplayDirectory(config.metadata_log_dir));
     }
@@ -70,7 +69,7 @@ pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
 
 /// Like [`run`], for a broker that serves another cluster's bucket.
 pub(crate) fn run_replay(config: BrokerConfig, options: ReplayOptions) -> Result<(), ServerError> {
-    strandline_node::check_directories(&config)?;
+    strandline_hosting::check_directories(&config)?;
     run_once(config, Start::Replay(options))
 }
 

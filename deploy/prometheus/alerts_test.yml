@@ -586,7 +586,7 @@ tests:
             exp_annotations:
               summary: 2 lifecycle rules of the bucket delete or archive the cluster's objects
               runbook_url: docs/operations/alerts.md#strandlineharmfullifecyclerules
-  - name: "KeptCuts: only the exporter counts them"
+  - name: "KeptCuts: only the cut coordinator counts them"
     interval: 1m
     input_series:
       - {series: 'strandline_recovery_kept_cuts{job="strandline",instance="a"}', values: 0 2x9}

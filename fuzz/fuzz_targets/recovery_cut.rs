@@ -1,4 +1,4 @@
-//! Fuzzes the decoding of the recovery catalogue's cuts, and the layouts that a rebuild derives.
+//! Fuzzes the decoding of cuts, and the layouts that a rebuild derives.
 //!
 //! Decoding must not panic or allocate much more than the input size.
 #![no_main]
@@ -7,7 +7,7 @@
 mod counted;
 
 use libfuzzer_sys::fuzz_target;
-use strandline_recovery::{ChainRange, Cut, Layout};
+use strandline_cut::{ChainRange, Cut, Layout};
 
 #[global_allocator]
 static ALLOCATOR: counted::Counted = counted::Counted;

@@ -4,13 +4,13 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use strandline_config::{ClientConfig, ClientFile, Sources};
-use strandline_node::text::position::Position;
-use strandline_node::text::template::Template;
-use strandline_node::text::{json_line, printable, setting, units};
+use strandline_config::{ClientConfig, ClientFile, Sources, setting_text, units};
 use strandline_records::Record;
 use strandline_search::{Criteria, Selector};
 use strandline_security::{Credential, JavaKeyStore};
+use strandline_text::position::Position;
+use strandline_text::template::Template;
+use strandline_text::{json_line, printable};
 
 const NOW_MS: i64 = 1_800_000_000_000;
 
@@ -34,7 +34,7 @@ fuzz_target!(|data: &[u8]| {
     let _ = ClientConfig::load(&sources).map(|config| Credential::of_client(&config));
     let _ = (
         text.parse::<Template>(),
-        setting::parse(&text),
+        setting_text::parse(&text),
         strandline_types::parse_declaration(&text),
     );
     let _ = (

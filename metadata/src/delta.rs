@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use strandline_types::TopicId;
+use strandline_types::{TopicId, UndoKey};
 
 use crate::error::ReplayError;
 use crate::image::{Change, Image, TopicImage};
-use crate::record::{ConfigResource, Record, UndoKey};
+use crate::record::{ConfigResource, Record};
 
 /// An image that records are being applied to.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Delta {
 
     /// Applies one record. The caller must discard the delta after an error.
     pub(crate) fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
-        self.has_changed |= !matches!(record, Record::Export(_));
+        self.has_changed |= !matches!(record, Record::Cut(_));
         let image = &mut self.image;
         match record {
             Record::RegisterBroker(record) => image.cluster.register(record),
@@ -83,7 +83,7 @@ impl Delta {
             Record::FeatureLevel(record) => image.features.replay(record),
             Record::UserScramCredential(record) => image.scram.replay(record),
             Record::Bucket(record) => image.bucket = Some(Arc::new(record.clone())),
-            Record::Export(record) => image.export = *record,
+            Record::Cut(record) => image.cuts = *record,
             Record::Generation(record) => image.generation = record.generation,
             Record::ProducerIds(record) => image.producer_ids.replay(record)?,
         }

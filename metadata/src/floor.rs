@@ -3,13 +3,13 @@
 //! Below the floor, a node of an older release may still run, or may replace this one. Nothing is
 //! therefore stored that such a node cannot read, until the level is raised.
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, METADATA_VERSION};
 
 use crate::controller::Decision;
 use crate::controller::cluster::BrokerRegistration;
 use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record, SupportedFeature};
+use crate::record::{FeatureLevelRecord, Record, SupportedFeature};
 
 /// The highest level of [`METADATA_VERSION`] in the last release.
 pub const FLOOR_METADATA_VERSION: i16 = 4;
@@ -34,7 +34,7 @@ pub fn older_brokers(image: &Image) -> Vec<BrokerId> {
     older.map(|broker| broker.id).collect()
 }
 
-/// Raises the records of an exported image to the floor.
+/// Raises the records of a cut's image to the floor.
 pub fn lift(records: &mut Vec<Record>) {
     let level = records.iter_mut().find_map(|record| match record {
         Record::FeatureLevel(feature) if feature.name == METADATA_VERSION => {
@@ -117,7 +117,7 @@ pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
 mod tests {
     use super::*;
     use crate::controller::{cluster, producer_ids};
-    use crate::record::ExportRecord;
+    use crate::record::CutRecord;
     use crate::tests::fixtures::{CLUSTER, Validator, apply, brokers, new_topic, with_topic};
 
     fn level(level: i16) -> Record {
@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn a_record_that_older_releases_may_not_read_waits_for_the_floor() {
         let image = apply(&brokers(1), &[level(3)]);
-        let newer = || Record::Export(ExportRecord::default());
+        let newer = || Record::Cut(CutRecord::default());
         let refusal = gate(&image, Ok((vec![newer()], ())));
         assert!(matches!(refusal, Err(RequestError::PolicyViolation(_))));
         let ids = producer_ids::allocate(&image, BrokerId(0), 10, 0);

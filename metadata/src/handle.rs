@@ -19,7 +19,7 @@ use uuid::Uuid;
 use crate::controller::acls::AclFilter;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
-use crate::controller::export::NextHeartbeat;
+use crate::controller::cuts::NextHeartbeat;
 use crate::controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
 use crate::controller::quotas::AlterQuotas;
@@ -30,7 +30,6 @@ use crate::controller::topics::{
 };
 use crate::directory::Directory;
 use crate::error::{OpenError, RequestError};
-use crate::format;
 use crate::image::Image;
 use crate::member::Member;
 use crate::options::{ClusterOptions, MetadataOptions};
@@ -42,7 +41,7 @@ use crate::requests::{
     CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
     RaiseLeaderEpochs, ReportLogEnds, UpdateListeners, UseBucket,
 };
-use crate::retired;
+use crate::{format, retired};
 
 /// A handle to the cluster metadata. Clones share the same state.
 #[derive(Debug, Clone)]

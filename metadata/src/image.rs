@@ -23,7 +23,7 @@ use std::sync::Arc;
 use strandline_types::{BrokerId, Retention};
 
 use crate::record::{
-    BalanceRecord, BucketRecord, CopiedAcls, ExportRecord, GenerationRecord, ImportRecord, Record,
+    BalanceRecord, BucketRecord, CopiedAcls, CutRecord, GenerationRecord, ImportRecord, Record,
 };
 
 pub use acls::AclsImage;
@@ -53,7 +53,7 @@ pub struct Image {
     pub(crate) generation: u64,
     pub(crate) balance_request: Option<i64>,
     pub(crate) bucket: Option<Arc<BucketRecord>>,
-    pub(crate) export: ExportRecord,
+    pub(crate) cuts: CutRecord,
     pub(crate) cluster: ClusterImage,
     pub(crate) topics: TopicsImage,
     pub(crate) configs: ConfigsImage,
@@ -79,7 +79,7 @@ impl Image {
             generation: 0,
             balance_request: None,
             bucket: None,
-            export: ExportRecord::default(),
+            cuts: CutRecord::default(),
             cluster: ClusterImage::default(),
             topics: TopicsImage::default(),
             configs: ConfigsImage::default(),
@@ -133,8 +133,8 @@ impl Image {
     }
 
     /// Returns the newest heartbeat and cut in the bucket. An upgraded cluster learns both with its next heartbeat.
-    pub fn export(&self) -> ExportRecord {
-        self.export
+    pub fn cuts(&self) -> CutRecord {
+        self.cuts
     }
 
     /// Returns the registered brokers.
@@ -235,8 +235,8 @@ impl Image {
         if let Some(bucket) = &self.bucket {
             each(Record::Bucket((**bucket).clone()));
         }
-        if self.export != ExportRecord::default() {
-            each(Record::Export(self.export));
+        if self.cuts != CutRecord::default() {
+            each(Record::Cut(self.cuts));
         }
         self.features.records(&mut each);
         self.cluster.records(&mut each);

@@ -4,12 +4,15 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+pub mod addresses;
 mod authorizer;
 mod codec;
 mod controller;
 mod delta;
 mod directory;
+mod dynamic;
 mod error;
+pub mod features;
 pub mod floor;
 mod format;
 mod handle;
@@ -17,6 +20,7 @@ mod image;
 mod invariants;
 mod link_reports;
 mod links;
+pub mod location;
 mod member;
 mod observer;
 mod options;
@@ -42,7 +46,7 @@ pub use controller::balancing::{BalancerStep, PlannedMove};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::copied_acls::AclChanges;
-pub use controller::export::NextHeartbeat;
+pub use controller::cuts::NextHeartbeat;
 pub use controller::features::FeatureUpdate;
 pub use controller::health::HandOver;
 pub use controller::import::ChangeImport;
@@ -60,14 +64,15 @@ pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
 pub use directory::settings_marker::{Reading, stored_reading};
 pub use directory::unused::{SETTINGS_MARKER, clear_unused, has_no_metadata};
+pub use dynamic::dynamic_configs;
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::{format, read as formatted_credentials};
 pub use handle::{Metadata, floor::WaitingBroker};
 pub use image::{
-    AclsImage, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image,
-    PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
+    AclsImage, AppliedQuota, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage,
+    Image, PartitionImage, ProducerIdsImage, QuotaValues, QuotasImage, RetentionHold,
+    RewindHistory, ScramImage, TopicImage, TopicsImage, UndoImage,
 };
-pub use image::{AppliedQuota, QuotaValues, QuotasImage, RetentionHold, RewindHistory, UndoImage};
 pub use invariants::check as check_invariants;
 pub use links::{BrokenLink, LinkTest};
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
@@ -77,23 +82,17 @@ pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
     new_cluster_id,
 };
-pub use record::{BalanceRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord};
 pub use record::{
-    BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
-    RetentionHoldRecord, UndoKey, UndoWindow,
+    BalanceRecord, BrokerDefaultsRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord,
+    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BrokerRetentionRecord, BucketRecord,
+    ClientQuotaRecord, ConfigRecord, ConfigResource, ConfigResourceType, CopiedAcls, CutRecord,
+    EntityType, FeatureLevelRecord, GenerationRecord, HideRecordsRecord, INDEX_LEVEL, ImportRecord,
+    KeptOutcomeRecord, KeptTopicRecord, KnownCut, LATEST_METADATA_VERSION, Listener, OVERLAP_LEVEL,
+    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, QuotaEntity, QuotaKey, QuotaValue,
+    Record, RegisterBrokerRecord, RemoveTopicRecord, RestoredTopicRecord, RetentionHoldRecord,
+    RewindRecord, SHARE_VERSION, ScramOverlap, SupportedFeature, TABLE_MOVES_LEVEL, TopicImport,
+    TopicRecord, TornRecord, UndoWindow, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
-pub use record::{
-    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
-    ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
-    LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SHARE_VERSION,
-    SupportedFeature, TopicRecord, UnregisterBrokerRecord,
-};
-pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
-pub use record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
-pub use record::{ExportRecord, KnownCut, TABLE_MOVES_LEVEL, TornCommits, TornRecord};
-pub use record::{INDEX_LEVEL, OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
-pub use record::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured, is_private};
 pub use strandline_replication::Reassignment;

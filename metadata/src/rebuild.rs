@@ -1,4 +1,4 @@
-//! Exports an image as records, and creates a metadata directory from such records
+//! Turns an image into records, and creates a metadata directory from such records
 //! (`strandline rebuild`).
 
 use std::path::Path;

@@ -4,8 +4,8 @@
 //! further decisions and never fails on a consistent image. For the encoding, see
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
+mod cuts;
 mod encoding;
-mod export;
 mod health;
 mod history;
 mod import;
@@ -20,30 +20,25 @@ use strandline_replication::Reassignment;
 use strandline_types::{Acl, BrokerId, LeaderEpoch, SecurityProtocol, TopicId, TopicName};
 use uuid::Uuid;
 
-use strandline_types::BrokerList;
+use strandline_types::{BrokerList, UndoKey};
 
+pub use cuts::{CutRecord, KnownCut};
 pub(crate) use encoding::{decode_records, encode_record, encode_records, find_credentials};
-pub use export::{ExportRecord, KnownCut};
 pub use health::{BrokerHealth, BrokerHealthRecord};
 pub use history::{
     BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
-    RetentionHoldRecord, UndoKey, UndoWindow,
+    RetentionHoldRecord, UndoWindow,
 };
-pub use import::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
+pub use import::{CopiedAcls, ImportRecord, TopicImport};
 pub use levels::{INDEX_LEVEL, TABLE_MOVES_LEVEL};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
-pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
-pub use rewind::{TornCommits, TornRecord};
+pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, TornRecord};
 pub use scram::{OVERLAP_LEVEL, ScramOverlap, UserScramCredentialRecord};
-
-/// The feature that says which record types the controller may write. A node that is too old for
-/// the finalized level cannot read the metadata.
-pub const METADATA_VERSION: &str = "strandline.metadata.version";
 
 /// Level 1 enables share groups (KIP-932) and their settings. Level 2 adds dead-letter queues.
 pub const SHARE_VERSION: &str = "share.version";
 
-/// The highest level of [`METADATA_VERSION`] that this release can read.
+/// The highest level of [`strandline_types::METADATA_VERSION`] that this release can read.
 pub const LATEST_METADATA_VERSION: i16 = 5;
 
 /// An advertised listener of a broker.
@@ -407,7 +402,7 @@ pub enum Record {
     /// Sets the cluster's bucket.
     Bucket(BucketRecord),
     /// Numbers the next heartbeat in the bucket, and names the newest cut.
-    Export(ExportRecord),
+    Cut(CutRecord),
     /// Starts a new quorum generation after a recovery.
     Generation(GenerationRecord),
     /// Sets or removes a client quota.

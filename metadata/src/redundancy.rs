@@ -1,10 +1,10 @@
 //! Finds the topics that have too few replicas or need too few in sync, and the records that correct that.
 //! Rules: D-17.
 
-use strandline_types::{BrokerId, TopicId, TopicName};
+use strandline_types::{BrokerId, METADATA_VERSION, TopicId, TopicName};
 
 use crate::image::{Image, PartitionImage, TopicImage};
-use crate::record::{ConfigRecord, ConfigResource, KeptTopicRecord, METADATA_VERSION, Record};
+use crate::record::{ConfigRecord, ConfigResource, KeptTopicRecord, Record};
 
 /// The name of the setting.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";

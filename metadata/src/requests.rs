@@ -12,7 +12,7 @@ use crate::controller::acls::{self, AclFilter};
 use crate::controller::balancing::{self, BalancerStep};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
-use crate::controller::export::{self, NextHeartbeat};
+use crate::controller::cuts::{self, NextHeartbeat};
 use crate::controller::features::{self, FeatureUpdate};
 use crate::controller::health::{self, HandOver};
 use crate::controller::import::{self, ChangeImport};
@@ -181,7 +181,7 @@ requests! {
             cluster::use_bucket(image, request.id, &bucket, &request.originals)
         };
     NextHeartbeat(NextHeartbeat) -> u64, true,
-        |request, image, _validator| export::next_heartbeat(image, request);
+        |request, image, _validator| cuts::next_heartbeat(image, request);
     UnregisterBroker(UnregisterBroker) -> (), false,
         |request, image, validator| drains::remove(image, request.id, validator);
     SetDraining(SetDraining) -> (), true,

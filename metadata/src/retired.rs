@@ -3,11 +3,12 @@
 //! A cluster keeps their levels for its nodes of 0.6.0, until metadata level 5 removes them. Where today's
 //! default would open access, that level stores the cluster's earlier behaviour as a setting.
 
+use strandline_types::METADATA_VERSION;
+
 use crate::directory::settings_marker::Reading;
 use crate::image::Image;
 use crate::record::{
-    ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord, METADATA_VERSION, Record,
-    SupportedFeature,
+    ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord, Record, SupportedFeature,
 };
 
 /// Raising [`METADATA_VERSION`] to this level removes the features.

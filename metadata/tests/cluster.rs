@@ -16,10 +16,10 @@ use strandline_env::sockets::ServerSocket;
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
-    CreateTopics, METADATA_VERSION, Metadata, MetadataOptions, NewTopic, OpenError, Reading,
-    ReplicaRules, RequestError, stored_reading,
+    CreateTopics, Metadata, MetadataOptions, NewTopic, OpenError, Reading, ReplicaRules,
+    RequestError, stored_reading,
 };
-use strandline_types::{BrokerId, VoterAddress};
+use strandline_types::{BrokerId, METADATA_VERSION, VoterAddress};
 
 /// A decision about a topic with this setting takes that many milliseconds.
 const DELAY: &str = "delay.ms";
@@ -677,7 +677,8 @@ async fn await_erasure(dir: &std::path::Path, text: &str) {
 async fn former_credentials_leave_all_nodes_even_those_that_were_down() {
     use std::os::unix::fs::PermissionsExt as _;
 
-    use strandline_metadata::{ChangeImport, ImportRecord, SourceAccess};
+    use strandline_metadata::{ChangeImport, ImportRecord};
+    use strandline_types::SourceAccess;
 
     let start = |password: &str| {
         let import = ImportRecord {

@@ -12,10 +12,9 @@ use std::time::{Duration, Instant};
 
 use strandline_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage, CreateTopics,
-    Listener, METADATA_VERSION, Metadata, MetadataOptions, NewTopic, OpenError, ReplicaRules,
-    RequestError,
+    Listener, Metadata, MetadataOptions, NewTopic, OpenError, ReplicaRules, RequestError,
 };
-use strandline_types::{BrokerId, SecurityProtocol};
+use strandline_types::{BrokerId, METADATA_VERSION, SecurityProtocol};
 use uuid::Uuid;
 
 /// A validator that accepts `retention.ms` (a number), `cleanup.policy` (a list) and `avoided.thread`

@@ -172,7 +172,7 @@ def bad_input(check, stack):
     with check("a directory that is not empty, a bucket without a catalogue, a wrong cluster and a shorter retention are refused"):
         says(rebuild(old), 1, "is not empty")
         equal(old.start().terminate(), 0, "exit code of the untouched node")
-        refused(Site(stack), "has no recovery catalogue")
+        refused(Site(stack), "has no cut")
         refused(lost, f"only of {cluster_id}", "--cluster", "other")
         node = refused(lost, "log.retention.ms=604800000", settings={"log.retention.hours": "1"})
         equal(list((node.dir / "data").rglob("rebuild*")), [], "files of the refused rebuild")
@@ -223,7 +223,7 @@ def bad_input(check, stack):
                     damage(path)
             node = refused(site, "--accept-loss")
             report = Report(rebuild(node, "--accept-loss"))
-            equal(report.incomplete()["tiered", 0], "6 to 15 (an object of the catalogue is missing or damaged)", "missing records")
+            equal(report.incomplete()["tiered", 0], "6 to 15 (an object of the cut is missing or damaged)", "missing records")
             equal(len(records(node.start(), "tiered")), 6, "records")
             require(committed(node, "readers", "tiered")[0] <= 6, "the group is ahead of the records")
             node.kill()
@@ -294,7 +294,7 @@ def older_than_the_chains(check, stack):
         terminate_without_cut(site, node)
         wipe(node)
         report = Report(rebuild(node))
-        for text in ("topic doomed was deleted", "topic later is newer than the catalogue", "topic grown has grown", "transfers (producer", "may have lost a part: debits-0"):
+        for text in ("topic doomed was deleted", "topic later is newer than the cut", "topic grown has grown", "transfers (producer", "may have lost a part: debits-0"):
             require(text in report.text, f"no '{text}' in:\n{report.text}")
         node.start()
         equal({topic: records(node, topic, 1 + max(index for index, _ in rows)) for topic, rows in expected.items()}, expected, "records")
@@ -403,7 +403,7 @@ def without_untiered_records(check, stack):
         node.terminate()
         wipe(node)
         report = Report(rebuild(node))
-        for text in ("un-tiered records were not exported", "may have lost a part: debits-0", "group readers continues debits-0 at offset 5 instead of 7"):
+        for text in ("un-tiered records were not in the cut", "may have lost a part: debits-0", "group readers continues debits-0 at offset 5 instead of 7"):
             require(text in report.text, f"no '{text}' in:\n{report.text}")
         equal(committed(node.start(), "readers", "debits"), [5], "offsets")
         _, new_id, _ = wait_until(lambda: (found := wire.init_producer_id(node.bootstrap, "idle"))[0] == 0 and found, "a producer id")
@@ -549,7 +549,7 @@ def self_repair(check, stack):
         wait_until(is_small, "the catalogue to shrink", LIMIT_S)
         expected = records(node, "kept")
         node.terminate()
-        equal(node.complaints([r"the recovery catalogue (lacks objects|is damaged)"]), [], "log lines")
+        equal(node.complaints([r"the newest cut lacks objects|a cut is damaged"]), [], "log lines")
         site.commands.expect()
         wipe(node)
         equal(Report(rebuild(node)).incomplete(), {}, "missing records")

@@ -1,4 +1,4 @@
-"""A planned move loses nothing, no cut silently replaces a better one (H-4), and erased values leave the catalogue."""
+"""A planned move loses nothing, no cut silently replaces a better one (H-4), and erased values leave the cuts."""
 
 import contextlib
 import json

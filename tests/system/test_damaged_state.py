@@ -103,7 +103,7 @@ def test_a_batch_between_gaps_gets_its_offset_back_without_a_copy(operate):
     assert site.read("changes") == expected
 
 
-@pytest.mark.expected_lines("recovery catalogue")
+@pytest.mark.expected_lines("a cut is damaged|the newest cut lacks objects")
 def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
     # A periodic cut during the writes would leave a second object with the same records.
     settings = {"strandline.tier.scrub.interval.ms": 1000, "strandline.recovery.interval.ms": 3_600_000}
@@ -135,7 +135,7 @@ def test_damaged_objects_of_the_catalogue_are_exported_again(operate):
         assert site.read(topic) == written[topic], topic
 
 
-@pytest.mark.expected_lines("recovery catalogue|cut")
+@pytest.mark.expected_lines("cut")
 def test_a_damaged_cut_is_replaced(operate):
     site, written = operate(1).start(), {}
     site.create("changes", CLEANED)

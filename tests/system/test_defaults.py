@@ -27,7 +27,7 @@ def test_a_cluster_with_the_default_intervals_tiers_and_exports(cluster, s3):
     for node in cluster.brokers.values():
         node.settings.update(dict.fromkeys(DEFAULTS))
     topic = FlightTopic(cluster.start(), "flights").send(4)
-    wait_until(lambda: any("/cuts/" in key for key in s3.keys()), "a cut of the recovery catalogue", 120, 1)
+    wait_until(lambda: any("/cuts/" in key for key in s3.keys()), "a cut", 120, 1)
     bucket = BucketCommands(s3.settings(), s3.environment())
     wait_until(lambda: len(bucket.segments("flights")) >= 3, "the uploads", 120, 1)
     cluster.kill(cluster.leader("flights"))

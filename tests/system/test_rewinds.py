@@ -26,7 +26,7 @@ def expected_lines():
     return [
         *EXPECTED_AFTER_LOST_LOGS,
         "partitions are offline, because their logs",
-        "the recovery catalogue lacks objects",
+        "the newest cut lacks objects",
         "the partition stays offline",
         "as --accept-loss allows",
         "so that cut is kept",
@@ -161,7 +161,7 @@ def test_a_kept_log_without_its_checkpoint_costs_no_tiered_records(operate, expe
 
 @pytest.mark.parametrize("damaged", [b"value of exported", b"value of middle", b"framing"])
 def test_damage_in_the_only_kept_log_destroys_no_later_records(operate, expected_lines, damaged):
-    expected_lines += ["cannot export the last records", "truncated the log"]
+    expected_lines += ["cannot save the last records", "truncated the log"]
     site = operate(1, RARE_CUTS).start()
     site.create("orders")
     exported = site.write("orders", numbered("exported"))
@@ -184,7 +184,7 @@ def test_damage_in_the_only_kept_log_destroys_no_later_records(operate, expected
 
 
 def test_an_undelete_turns_from_a_damaged_log_to_an_intact_one(operate, expected_lines):
-    expected_lines.append("cannot export the last records")
+    expected_lines.append("cannot save the last records")
     site = operate(3, RARE_CUTS).start()
     site.create("orders", {"segment.ms": 1000, "remote.copy.lag.ms": 600_000})
     site.cut()
@@ -371,7 +371,7 @@ def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path
 
 @pytest.mark.long(reason="rare: an absent broker, a frozen one, and the loss of all disks")
 def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(operate, expected_lines):
-    expected_lines.append("recovery catalogue")
+    expected_lines.append(r"\bcuts?\b")
     settings = {"strandline.recovery.interval.ms": 500, "broker.session.timeout.ms": 600_000}
     site = operate(3, RARE_CUTS | settings, roles=ONE_VOTER).start()
     site.create("marked", replicas=[1, 2])
@@ -394,7 +394,7 @@ def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(opera
     for node in site.nodes.values():
         node.settings["broker.session.timeout.ms"] = 3000
     report = site.rebuild()
-    assert "its last export failed" in report
+    assert "its last cut failed" in report
     assert re.search(r"^local-0 .*unknown", report, re.MULTILINE)
     assert re.search("may have lost a part:.*local-0", report)
     assert [committed_values(site, topic) for topic in ("marked", "waiting")] == [[b"committed"]] * 2
@@ -533,7 +533,7 @@ def test_a_missing_object_costs_a_waiting_partition_no_other(operate):
     site = operate(1).start()
     written, path, content = lose_disk_and_last_object(site)
     site.spawn()
-    site.await_line("the recovery catalogue lacks objects")
+    site.await_line("the newest cut lacks objects")
     for _ in range(2):
         eventually(lambda: "cut " in site.command("cut").stdout, "a cut")
     path.write_bytes(content)

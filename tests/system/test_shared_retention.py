@@ -26,7 +26,7 @@ def test_the_longest_default_retention_applies(operate):
     eventually(lambda: site.read("orders") == {}, "the expiry, once all files agree")
 
 
-@pytest.mark.expected_lines("this broker's clock is ahead", "cannot export the recovery catalogue")
+@pytest.mark.expected_lines("this broker's clock is ahead", "cannot take a cut")
 @pytest.mark.parametrize("store", ["directory", "s3"])
 def test_a_clock_that_jumps_ahead_expires_nothing(operate, tmp_path, request, store):
     site = operate(3, request.getfixturevalue("s3").settings() if store == "s3" else {})

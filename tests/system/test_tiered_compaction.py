@@ -52,7 +52,7 @@ def test_no_replica_serves_a_local_copy_that_the_bucket_has_cleaned(operate):
     assert log.check()
 
 
-@pytest.mark.expected_lines("bucket", "store", "cold tier", "catalogue")
+@pytest.mark.expected_lines("bucket", "store", "cold tier", "cut")
 def test_a_restart_during_an_outage_serves_no_value_whose_tombstone_has_expired(operate):
     site = operate(1, QUICK).start()
     site.create(TOPIC, EAGER)

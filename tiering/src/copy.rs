@@ -105,10 +105,10 @@ pub async fn copy_bucket(
     let mut ids = Vec::new();
     let mut is_finished = HashMap::new();
     for cluster_id in cluster_ids {
-        let catalogue = format!("{RECOVERY_PREFIX}/{cluster_id}/cuts/");
+        let cut_store = format!("{RECOVERY_PREFIX}/{cluster_id}/cuts/");
         let has_cuts = source
             .iter()
-            .any(|object| object.info.key.starts_with(&catalogue));
+            .any(|object| object.info.key.starts_with(&cut_store));
         if has_cuts && bucket_id::read(from, cluster_id).await?.is_none() {
             let key = key::bucket_id(cluster_id);
             return Err(CopyError::MissingId { key });

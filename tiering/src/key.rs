@@ -16,6 +16,7 @@
 
 pub(crate) mod names;
 
+use strandline_bucket::ObjectChain;
 use strandline_types::{BrokerId, TopicId, is_cluster_id};
 use uuid::Uuid;
 
@@ -32,7 +33,7 @@ pub(crate) const TABLES_OF: &str = "tables-of-";
 /// The first part of the keys of tables that have left their folder. The cluster id follows it.
 pub(crate) const MOVED_TABLES: &str = "moved-tables";
 
-/// The first part of the keys of the recovery catalogues. The cluster id follows it.
+/// The first part of the keys of the cuts. The cluster id follows it.
 pub const RECOVERY_PREFIX: &str = "recovery";
 
 /// The keys of one partition.
@@ -72,7 +73,7 @@ pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
 pub(crate) enum ObjectKind {
     /// A segment object, a sealed list, a run or an object of a table. Manifests reference these.
     Data,
-    /// A manifest, or a cut of the recovery catalogue.
+    /// A manifest, or a cut.
     Manifest,
     /// The record of a broker's last run.
     LastRun,
@@ -174,18 +175,18 @@ impl PartitionKeys {
         self.absolute("manifest")
     }
 
+    pub(crate) fn chain(&self) -> ObjectChain {
+        ObjectChain::at(self.manifests())
+    }
+
     /// Returns the key of manifest `number`.
     pub fn manifest(&self, number: u64) -> String {
-        format!("{}/manifest/{number:020}", self.prefix)
+        self.chain().key(number)
     }
 
     /// Parses the number from a manifest key of this partition.
     pub fn parse_manifest(&self, key: &str) -> Option<u64> {
-        let digits = key.strip_prefix(&self.prefix)?.strip_prefix("/manifest/")?;
-        if digits.len() != 20 || !digits.bytes().all(|b| b.is_ascii_digit()) {
-            return None;
-        }
-        digits.parse().ok()
+        self.chain().number_of(key)
     }
 
     /// Returns the key of a segment object.

@@ -8,9 +8,9 @@ mod table;
 mod view;
 
 use bytes::Bytes;
+use strandline_calls::Refusal;
+use strandline_calls::form::Incoming;
 use strandline_net::Slot;
-use strandline_node::call::Refusal;
-use strandline_node::call::form::Incoming;
 use strandline_wire::{ResponseErrors, ThrottleTime};
 
 use crate::api::context::{RequestContext, respond};

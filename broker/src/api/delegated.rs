@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use strandline_calls::{Raw, Refusal, UserRequest, unavailable};
 use strandline_config::HTTP_LISTENER;
 use strandline_console::CLIENT_ID;
 use strandline_net::{ClientConnection, Outcome, Part};
-use strandline_node::call::{Raw, Refusal, UserRequest, unavailable};
 use strandline_wire::parse_header;
 
 use crate::api::context::{ConnectionState, RequestContext};
 use crate::broker::Broker;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Passes a question to the console of another broker.
     pub(crate) AskConsole(Raw) -> Raw, "console_question";
     /// Executes a request with its user's ACLs and quotas. The response has no length prefix.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use strandline_calls::Refusal;
 use strandline_metadata::RequestError;
 use strandline_net::Outcome;
-use strandline_node::call::Refusal;
 use strandline_replay::ReplayedPartition;
 use strandline_security::short_name;
 use strandline_types::TopicId;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use futures::future::join_all;
-use strandline_node::call::{Call, Refusal, unavailable};
+use futures::future::{BoxFuture, join_all};
+use strandline_calls::{Call, Refusal, unavailable};
+use strandline_cut_writer::messages::{self, CutStep, Reply, Request};
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
@@ -50,13 +51,24 @@ impl Broker {
     }
 
     /// Calls the broker that takes the cuts.
-    pub(crate) async fn ask_exporter<C: Local>(
+    pub(crate) async fn ask_cut_coordinator<C: Local>(
         &self,
         call: C,
         timeout: Duration,
     ) -> Result<C::Reply, Refusal> {
-        let exporter = self.metadata.image().cluster().exporter();
-        let id = exporter.unwrap_or(self.node_id);
+        let cut_coordinator = self.metadata.image().cluster().cut_coordinator();
+        let id = cut_coordinator.unwrap_or(self.node_id);
         self.ask(&self.peers(), id, call, timeout).await
+    }
+}
+
+impl messages::Peers for Peers {
+    fn send(
+        &self,
+        broker: BrokerId,
+        request: Request,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<Reply, Refusal>> {
+        Box::pin(async move { self.ask(broker, &CutStep(request), timeout).await })
     }
 }

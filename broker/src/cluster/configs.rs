@@ -13,9 +13,8 @@ use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::redundancy::MIN_IN_SYNC;
 use strandline_metadata::{
     ConfigMap, ConfigResource, ConfigResourceType, ConfigValidator, ConfigsImage, Image,
-    ReplicaRules, RequestError, UndoWindow,
+    ReplicaRules, RequestError, UndoWindow, dynamic_configs,
 };
-use strandline_node::dynamic_configs;
 use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;

@@ -11,7 +11,7 @@ use strandline_types::BrokerId;
 use crate::cluster::last_contact::LastContact;
 use crate::cluster::peers::Peers;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Asks a broker about its health.
     pub(crate) AskHealth(Question) -> Answer, "health";
 }

@@ -13,7 +13,7 @@ use strandline_types::{BrokerId, Principal};
 
 use crate::broker::Broker;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Asks a broker from which address the caller connects.
     pub(crate) AskAddress -> IpAddr, "caller_address";
     /// Asks a broker how it connects to the caller and to the voters.

@@ -10,10 +10,10 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, join_all};
+use strandline_calls::Refusal;
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_metadata::{BrokenLink, LinkTest, Metadata};
-use strandline_node::call::Refusal;
 use strandline_security::TlsContexts;
 use strandline_types::BrokerId;
 use tokio::sync::Mutex;
@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use crate::cluster::peers::Peers;
 pub(crate) use survey::Survey;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Asks a broker for the caller's principal, if that lacks ClusterAction.
     pub(crate) TestLogin -> Option<String>, "test_login";
     /// Asks a broker which of its new connections fail.

@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use strandline_calls::old_forms::{Carrier, OldCall};
+use strandline_calls::{Call, Refusal, form, unavailable};
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
-use strandline_metadata::{BrokerImage, Image, Listener, METADATA_VERSION, Metadata};
+use strandline_metadata::{BrokerImage, Image, Listener, Metadata};
 use strandline_net::{BrokerClient, CallError};
-use strandline_node::call::old_forms::{Carrier, OldCall};
-use strandline_node::call::{Call, Refusal, form, unavailable};
 use strandline_security::{NodeLogin, TlsContext, TlsContexts};
-use strandline_types::{BrokerId, SecurityProtocol};
+use strandline_types::{BrokerId, METADATA_VERSION, SecurityProtocol};
 use strandline_wire::Request;
 use strandline_wire::messages::DescribeLogDirsRequest;
 

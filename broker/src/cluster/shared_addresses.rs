@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use strandline_node::addresses::{self, SharedAddress};
+use strandline_metadata::addresses::{self, SharedAddress};
 
 use crate::broker::Broker;
 

@@ -13,7 +13,7 @@ use strandline_coordinator::{
     Producer, RequestId,
 };
 use strandline_env::{Clock, Pool, PoolError, Shutdown, Tasks};
-use strandline_hosting::repair;
+use strandline_hosting::suspect_offsets;
 use strandline_hosting::{Appender, CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
@@ -162,7 +162,7 @@ impl<M: Machine> Runtime<M> {
                 }
                 Ok(Err(e)) => {
                     if e.is_damage() {
-                        repair::suspect_offsets(&self.partition, 0..Offset::MAX);
+                        suspect_offsets(&self.partition, 0..Offset::MAX);
                     }
                     e.to_string()
                 }

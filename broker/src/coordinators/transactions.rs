@@ -17,7 +17,7 @@ use std::sync::Arc;
 use strandline_coordinator::Producer;
 use strandline_hosting::{Partition, ProducerIds};
 use strandline_metadata::Metadata;
-use strandline_node::features::TRANSACTION_VERSION;
+use strandline_metadata::features::TRANSACTION_VERSION;
 use strandline_transaction_coordinator::{
     Action, AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, ListedTransaction, Loader,
     Reply, Request, Transaction, TransactionConfig, TransactionError, TransactionFilter,

@@ -4,23 +4,23 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use strandline_calls::commands::RestoreConsent;
+use strandline_calls::history::{self, TakenCut};
+use strandline_calls::{Refusal, unavailable};
+use strandline_cut::KeptCuts;
 use strandline_hosting::tiering::leaving;
-use strandline_node::call::commands::RestoreConsent;
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::history_messages::{self, TakenCut};
-use strandline_recovery::KeptCuts;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 use crate::broker::Broker;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Lists the partitions that wait for a restore.
-    pub(crate) Waiting -> Vec<history_messages::Waiting>, "waiting_partitions";
+    pub(crate) Waiting -> Vec<history::Waiting>, "waiting_partitions";
     /// Lets them continue from the bucket.
     pub(crate) GiveConsent(RestoreConsent) -> (), "restore_consent";
-    /// Makes the exporter take a cut.
+    /// Makes the cut coordinator take a cut.
     pub(crate) DemandCut -> TakenCut, "exporter_cut";
-    /// Makes the exporter remove a kept cut.
+    /// Makes the cut coordinator remove a kept cut.
     pub(crate) RemoveCut(u64) -> (), "exporter_purge_cut";
     /// Reports where these replicas start.
     pub(crate) ReplicaStarts(Vec<(TopicId, i32)>) -> Vec<Option<(Offset, Offset)>>, "replica_starts";
@@ -118,13 +118,13 @@ pub(crate) async fn producers(
 
 pub(crate) async fn purge_cut(broker: &Broker, number: u64) -> Result<(), Refusal> {
     let unknown = || Refusal::Invalid(format!("cut {number} is not a kept cut"));
-    let kept = KeptCuts(broker.export.catalogue().ok_or_else(unknown)?);
+    let kept = KeptCuts(broker.cuts.cut_store().ok_or_else(unknown)?);
     if broker.replicas.tier().is_some_and(|tier| tier.is_locked()) {
-        return Err(unavailable("the exporter cannot use the bucket"));
+        return Err(unavailable("the cut coordinator cannot use the bucket"));
     }
     if !kept.numbers().await.map_err(unavailable)?.contains(&number) {
         return Err(unknown());
     }
     kept.remove(number).await.map_err(unavailable)?;
-    broker.export.count_kept_cuts().await.map_err(unavailable)
+    broker.cuts.count_kept_cuts().await.map_err(unavailable)
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use strandline_calls::index::{IndexRequest, Reach};
 use strandline_hosting::index;
-use strandline_node::index_messages::{IndexRequest, Reach};
 
 use crate::broker::Broker;
 

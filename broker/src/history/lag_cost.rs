@@ -1,9 +1,9 @@
 //! Prices the requests that `max.compaction.lag.ms` demands, for the command that sets it.
 
+use strandline_calls::commands::{Lag, LagCost};
 use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind};
-use strandline_hosting::tiering::intervals_of_lag;
+use strandline_hosting::intervals_of_lag;
 use strandline_metadata::Image;
-use strandline_node::call::commands::{Lag, LagCost};
 use strandline_tiering::Prices;
 use strandline_types::{Resource, TIERED_COMPACTION};
 

@@ -5,12 +5,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_metadata::{Image, Undo, UndoKey};
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::history_messages::{Cause, KeptCut, Undoable};
-use strandline_recovery::{ChainRange, Cut, ExportedLog, KeptCuts, Layout};
+use strandline_calls::history::{Cause, KeptCut, Undoable};
+use strandline_calls::{Refusal, unavailable};
+use strandline_cut::{ChainRange, Cut, CutLog, KeptCuts, Layout};
+use strandline_metadata::{Image, Undo};
 use strandline_tiering::{Leadership, ManifestView, RemotePartitionId};
-use strandline_types::{Offset, TopicId};
+use strandline_types::{Offset, TopicId, UndoKey};
 
 use crate::broker::Broker;
 
@@ -90,11 +90,11 @@ pub(crate) async fn add_offsets(broker: &Broker, image: &Image, entries: &mut [U
 
 /// Returns the newest cut, or an empty one.
 pub(crate) async fn newest_cut(broker: &Broker) -> Result<Cut, Refusal> {
-    let Some(catalogue) = broker.export.catalogue() else {
+    let Some(cut_store) = broker.cuts.cut_store() else {
         return Ok(Cut::default());
     };
-    match catalogue.numbers().await.map_err(unavailable)?.pop() {
-        Some(number) => catalogue.read(number).await.map_err(unavailable),
+    match cut_store.numbers().await.map_err(unavailable)?.pop() {
+        Some(number) => cut_store.read(number).await.map_err(unavailable),
         None => Ok(Cut::default()),
     }
 }
@@ -118,7 +118,7 @@ pub(crate) async fn offsets(
     let partitions = (0..).take(kept.map_or(live, |topic| topic.leader_epochs.len()));
     let ranges = stream::iter(partitions).map(|index| async move {
         let view = chain(broker, entry, id, index).await?;
-        let none = ExportedLog::default();
+        let none = CutLog::default();
         let Some(kept) = kept else {
             let hidden = image
                 .undo()
@@ -166,7 +166,7 @@ async fn chain(
 
 /// Returns the kept cuts, oldest first.
 pub(crate) async fn kept_cuts(broker: &Broker) -> Result<Vec<KeptCut>, Refusal> {
-    let Some(kept) = broker.export.catalogue().map(KeptCuts) else {
+    let Some(kept) = broker.cuts.cut_store().map(KeptCuts) else {
         return Ok(Vec::new());
     };
     let mut all = Vec::new();

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use strandline_hosting::{LedPartition, RepairRequest, Tables};
+use strandline_calls::tables::{LostFile, RepairTable, Repairing};
+use strandline_calls::{Refusal, unavailable};
+use strandline_hosting::LedPartition;
 use strandline_lake::RepairOptions;
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::table_messages::{LostFile, RepairTable, Repairing};
+use strandline_tables::{RepairRequest, Tables};
 
 use crate::broker::Broker;
 

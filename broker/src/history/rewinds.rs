@@ -1,27 +1,29 @@
 //! Asks the coordinators of all brokers about rewound partitions, and answers such questions. Rules: H-10.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::{BoxFuture, join_all};
 use serde::{Deserialize, Serialize};
+use strandline_calls::{Refusal, unavailable};
 use strandline_hosting::coordinators::{Answer, Coordinators, Question};
 use strandline_metadata::Image;
-use strandline_node::call::{Refusal, unavailable};
 use strandline_types::{TRANSACTION_STATE_TOPIC, TopicId};
 
 use crate::broker::Broker;
 use crate::cluster::peers::Peers;
 
 /// Coordinators that are loading or storing an abort get this long.
-const MAX_WAIT_MS: i64 = 3_000;
+const MAX_WAIT: Duration = Duration::from_secs(3);
 const POLL: Duration = Duration::from_millis(50);
 /// A frozen broker delays a partition without open transactions no longer than this.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Makes a broker's coordinators apply the rewinds, and answer for the rewound partitions.
     pub(crate) Settle(Request) -> Reply, "settle_rewinds";
 }
@@ -105,8 +107,8 @@ async fn ask(broker: &Broker, peers: &Peers, questions: Vec<Question>) -> Vec<An
         .collect();
     let mut answers = vec![Answer::default(); questions.len()];
     let mut answered = BTreeSet::new();
-    let deadline_ms = broker.clock.monotonic_ms() + MAX_WAIT_MS;
-    for round in 0.. {
+    let mut deadline = pin!(broker.clock.sleep(MAX_WAIT));
+    loop {
         let image = broker.metadata.image();
         let call = Settle(Request {
             offset: image.offset(),
@@ -131,15 +133,10 @@ async fn ask(broker: &Broker, peers: &Peers, questions: Vec<Question>) -> Vec<An
         answers
             .iter_mut()
             .for_each(|answer| answer.is_complete = silent.is_empty());
-        // A manual clock would never end the wait.
-        let is_over =
-            broker.clock.monotonic_ms() >= deadline_ms || broker.clock.is_manual() && round > 0;
-        if is_over || !silent.contains(&true) {
+        if !silent.contains(&true) || deadline.as_mut().now_or_never().is_some() {
             break;
         }
-        if !broker.clock.is_manual() {
-            broker.clock.sleep(POLL).await;
-        }
+        broker.clock.sleep(POLL).await;
     }
     answers
 }

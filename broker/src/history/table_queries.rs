@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
+use strandline_calls::tables::{StateQuery, StateRequest, TableCost};
+use strandline_calls::{Refusal, unavailable};
 use strandline_config::{TableFormat, TopicConfig, TopicKind};
 use strandline_hosting::tiering::Consequences;
 use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
 use strandline_tiering::{MergeLimits, PriceOrigin, Prices, RemotePartition, TableKeys};
 use strandline_types::Retention;
 

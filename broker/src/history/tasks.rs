@@ -7,8 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_env::Shutdown;
 use strandline_hosting::tiering::leaving::{self, Leaving};
-use strandline_metadata::{BrokerDefaultsRecord, Image};
-use strandline_node::location;
+use strandline_metadata::{BrokerDefaultsRecord, Image, location};
 use strandline_types::{BrokerId, Offset, Retention};
 
 use crate::broker::Broker;
@@ -27,7 +26,8 @@ const LIFECYCLE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Runs that work until shutdown.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    strandline_hosting::history::start(&broker.host(), &broker.metadata, shutdown);
+    strandline_hosting::time_checks::start(&broker.host(), &broker.metadata, shutdown);
+    strandline_undo::start(&broker.host(), &broker.metadata, shutdown);
     let of = Arc::clone(broker);
     let shutdown = shutdown.clone();
     broker.tasks.spawn("watch over history", async move {

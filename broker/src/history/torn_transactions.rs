@@ -12,12 +12,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strandline_calls::{Refusal, unavailable};
 use strandline_env::{Backoff, BackoffOptions};
 use strandline_hosting::Partition;
 use strandline_log::{IMPORTED_PRODUCER, ProducerEntry};
-use strandline_metadata::{Image, RewindReport, TornCommits, TornRecord};
-use strandline_node::call::{Refusal, unavailable};
-use strandline_types::{Offset, ProducerId, TRANSACTION_STATE_TOPIC, TopicId};
+use strandline_metadata::{Image, TornRecord};
+use strandline_types::{
+    Offset, ProducerId, RewindReport, TRANSACTION_STATE_TOPIC, TopicId, TornCommits,
+};
 
 use crate::broker::Broker;
 use crate::coordinators::{Horizon, Memory};
@@ -34,7 +36,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_AGE_MS: i64 = 7 * 86_400_000;
 const LISTS_PER_ENTRY: usize = 100;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Asks a broker's transaction coordinators which commits they still know.
     pub(crate) Recall(Request) -> Memory, "recall_commits";
 }

@@ -3,16 +3,16 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use strandline_calls::Refusal;
 use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
-use strandline_hosting::exported_config;
+use strandline_cut::Cut;
+use strandline_cut_writer::tails::unfinished;
+use strandline_hosting::saved_config;
 use strandline_metadata::KeptTopicRecord;
-use strandline_node::call::Refusal;
-use strandline_recovery::Cut;
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
 use crate::cluster::calls::{LONG_TIMEOUT, TIMEOUT};
-use crate::export::tails::unfinished;
 use crate::history::calls::{DemandCut, KeptLogs};
 use crate::history::listing;
 
@@ -20,29 +20,27 @@ use crate::history::listing;
 const ATTEMPTS: u32 = 8;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Returns why no broker exports the last records of a deleted topic.
+/// Returns why no cut gets the last records of a deleted topic.
 pub(crate) fn unexported(kept: &KeptTopicRecord, config: &BrokerConfig) -> Option<&'static str> {
     let overrides = kept.configs.iter().cloned().collect();
     let topic = TopicConfig::resolve_stored(&overrides, config, TopicKind::User).0;
-    if kept.source.is_some() || kept.window.is_purging || exported_config(kept, config).is_some() {
+    if kept.source.is_some() || kept.window.is_purging || saved_config(kept, config).is_some() {
         None
     } else if !topic.remote_storage_enable && !topic.cleanup_policy.compact {
         Some("it was neither tiered nor compacted")
     } else if kept.holders.is_empty() {
         Some("the release that deleted it did not keep its logs")
     } else {
-        Some(
-            "remote.log.copy.disable or the settings of the recovery catalogue have kept them out of the bucket",
-        )
+        Some("remote.log.copy.disable or the settings of the cuts have kept them out of the bucket")
     }
 }
 
 /// Gets the topic's last records into a cut. Fails while a broker may have some that the bucket lacks.
-pub(crate) async fn export_last_records(
+pub(crate) async fn save_last_records(
     broker: &Broker,
     kept: &KeptTopicRecord,
 ) -> Result<(), Refusal> {
-    if exported_config(kept, &broker.config.get()).is_none() {
+    if saved_config(kept, &broker.config.get()).is_none() {
         return Ok(());
     }
     let mut failure = None;
@@ -65,7 +63,10 @@ pub(crate) async fn export_last_records(
                 None => check_whole(kept, &cut),
             };
         }
-        failure = broker.ask_exporter(DemandCut, LONG_TIMEOUT).await.err();
+        failure = broker
+            .ask_cut_coordinator(DemandCut, LONG_TIMEOUT)
+            .await
+            .err();
         if failure.is_some() {
             broker.clock.sleep(RETRY_DELAY).await;
         }
@@ -73,7 +74,7 @@ pub(crate) async fn export_last_records(
     Ok(())
 }
 
-/// Fails if a partition's last export came from a log that had lost records.
+/// Fails if a partition's last saved records came from a log that had lost records.
 fn check_whole(kept: &KeptTopicRecord, cut: &Cut) -> Result<(), Refusal> {
     let short = (0..).zip(&kept.leader_epochs).find(|(index, epoch)| {
         cut.log(kept.topic_id, *index).is_some_and(|log| {

@@ -1,8 +1,8 @@
 //! The leader's part of `strandline topics upload`.
 
+use strandline_calls::history::{Upload, Uploading};
+use strandline_calls::{Refusal, unavailable};
 use strandline_hosting::LedPartition;
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::history_messages::{Upload, Uploading};
 
 use crate::broker::Broker;
 

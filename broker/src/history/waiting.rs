@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use strandline_calls::history::Waiting;
+use strandline_cut::{Content, Cut};
 use strandline_hosting::Obstacle;
 use strandline_metadata::Image;
-use strandline_node::history_messages::Waiting;
-use strandline_recovery::{Content, Cut};
 use strandline_types::{BrokerId, TopicPartition};
 
 use crate::broker::Broker;
@@ -105,12 +105,12 @@ async fn describe(broker: &Broker, all: Vec<(TopicPartition, Obstacle)>) -> Vec<
 
 /// Returns the newest cut, and the last time at which it was current.
 async fn newest_cut(broker: &Broker) -> Option<(Cut, i64)> {
-    let catalogue = broker.export.catalogue()?;
-    let cut = catalogue
-        .read(catalogue.numbers().await.ok()?.pop()?)
+    let cut_store = broker.cuts.cut_store()?;
+    let cut = cut_store
+        .read(cut_store.numbers().await.ok()?.pop()?)
         .await
         .ok()?;
-    let beat = catalogue
+    let beat = cut_store
         .heartbeat()
         .await
         .ok()?

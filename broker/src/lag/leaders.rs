@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_calls::Refusal;
 use strandline_hosting::{Backlog, BacklogQuery};
-use strandline_node::call::Refusal;
 use strandline_types::{BrokerId, Offset, TopicId};
 
 use crate::broker::Broker;
@@ -19,7 +19,7 @@ use crate::lag::positions::{Answer, Group, Place};
 const TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_IDLE_PEERS: usize = 2;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Counts the records after offsets in the broker's led partitions.
     pub(crate) AskBacklogs(BacklogQuery) -> Vec<Option<Backlog>>, "backlogs";
 }

@@ -25,9 +25,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use strandline_config::BrokerSettings;
 use strandline_env::{BackoffOptions, Shutdown};
-use strandline_hosting::replication::{damage, isr};
+use strandline_hosting::replication::damage;
 use strandline_hosting::{
-    Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, work,
+    Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, isr,
+    work,
 };
 use strandline_log::{EpochEnd, LogError};
 use strandline_net::{CallError, Place, Placement};
@@ -245,9 +246,7 @@ impl Fetcher {
         max_wait: Option<Duration>,
     ) -> Option<Result<Option<FetchResponse>, CallError>> {
         let clock = &self.broker.clock;
-        // Under a test's clock, even a brief wait may never end.
-        let is_changing =
-            !clock.is_manual() && self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
+        let is_changing = self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
         let max_wait = max_wait
             .into_iter()
             .chain(is_changing.then_some(BRIEF_WAIT))

@@ -11,15 +11,15 @@ use std::time::Duration;
 
 use strandline_bucket::{BucketErrorKind, Diagnosis, StoreKind};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutError, CutStore};
+use strandline_cut_writer;
 use strandline_env::random_uuid;
-use strandline_hosting::disks::completeness;
+use strandline_hosting::completeness;
 use strandline_metadata::{KnownCut, Metadata};
-use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
-use crate::export;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
 use crate::server::shared_location::Silence;
@@ -109,7 +109,7 @@ async fn check(split_brain: &SplitBrainCheck<'_>) -> Result<CheckedBucket, Serve
         source,
     };
     let cut = match stale_bucket::reject_older_copy(split_brain).await {
-        Err(ServerError::Catalogue(RecoveryError::Bucket(source))) => Err(unusable(source)),
+        Err(ServerError::CutStore(CutError::Bucket(source))) => Err(unusable(source)),
         checked => checked,
     }?;
     tier.bucket().probe().await.map_err(unusable)?;
@@ -133,7 +133,7 @@ pub(super) async fn unlock(
     found: &CheckedBucket,
 ) -> Result<(), ServerError> {
     // The image is current after the registration, and other brokers may have taken a cut since the check.
-    if split_brain.metadata.image().export().cut != found.cut {
+    if split_brain.metadata.image().cuts().cut != found.cut {
         stale_bucket::require_cut(split_brain).await?;
     }
     location_claims::yield_to_others(split_brain).await?;
@@ -283,7 +283,7 @@ fn is_outage(error: &ServerError) -> bool {
     match error {
         ServerError::Bucket { source, .. } => source.is_retriable(),
         ServerError::Tier(source) => source.is_retriable(),
-        ServerError::Catalogue(RecoveryError::Bucket(source)) => source.is_retriable(),
+        ServerError::CutStore(CutError::Bucket(source)) => source.is_retriable(),
         _ => false,
     }
 }
@@ -293,7 +293,7 @@ fn needs_operator(error: &ServerError) -> bool {
     match error {
         ServerError::Bucket { source, .. } => !source.is_outage(),
         ServerError::Tier(source) => !source.is_outage(),
-        ServerError::Catalogue(RecoveryError::Bucket(source)) => !source.is_outage(),
+        ServerError::CutStore(CutError::Bucket(source)) => !source.is_outage(),
         _ => true,
     }
 }
@@ -315,8 +315,8 @@ async fn identify_bucket(
     // Read the metadata before the bucket. An identity is stored in the bucket before it appears in
     // the metadata, so a concurrent initialization cannot cause a false `EmptyBucket` error.
     let image = metadata.image();
-    if let Some(found) = export::bucket_id::find_identity(tier, &image, url).await? {
-        check_catalogue(metadata, tier, url, &found).await?;
+    if let Some(found) = strandline_cut_writer::bucket_id::find_identity(tier, &image, url).await? {
+        check_cuts(metadata, tier, url, &found).await?;
         return Ok(found);
     }
     match image.bucket() {
@@ -330,14 +330,14 @@ async fn identify_bucket(
     }
 }
 
-/// Fails if this node's metadata must not continue the recovery catalogue in the bucket.
-async fn check_catalogue(
+/// Fails if this node's metadata must not continue the cuts in the bucket.
+async fn check_cuts(
     metadata: &Metadata,
     tier: &RemoteTier,
     url: &str,
     found: &BucketIdentity,
 ) -> Result<(), ServerError> {
-    let catalogue = Catalogue::new(Arc::clone(tier.bucket()), metadata.cluster_id());
+    let cut_store = CutStore::new(Arc::clone(tier.bucket()), metadata.cluster_id());
     if let Some(known) = metadata.image().bucket() {
         if found.is_damaged_form_of(known.id) {
             return Err(ServerError::DamagedBucketId {
@@ -345,13 +345,15 @@ async fn check_catalogue(
                 key: tier.identity_key(),
             });
         }
-        return match known.url == url && export::was_rebuilt(&catalogue, known, found).await {
+        return match known.url == url
+            && strandline_cut_writer::was_rebuilt(&cut_store, known, found).await
+        {
             true => Err(ServerError::Rebuilt),
             false => Ok(()),
         };
     }
-    // A new cluster with the old id would replace the catalogue with its own empty state.
-    if catalogue.numbers().await?.is_empty() || metadata.image().bucket().is_some() {
+    // A new cluster with the old id would replace the cuts with its own empty state.
+    if cut_store.numbers().await?.is_empty() || metadata.image().bucket().is_some() {
         return Ok(());
     }
     Err(ServerError::NeedsRebuild(metadata.cluster_id().to_owned()))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use strandline_config::LiveConfig;
 use strandline_env::Pool;
-use strandline_hosting::{LogDirs, repair, topic_config};
+use strandline_hosting::{LogDirs, repair_unloaded, topic_config};
 use strandline_log::{FailedLog, LogDir, LogError};
 use strandline_metadata::Image;
 use strandline_tiering::RemoteTier;
@@ -56,8 +56,7 @@ impl Unloaded {
                 let is_dense = !topic_config(&image, &partition.topic, &live.get())
                     .cleanup_policy
                     .compact;
-                let has_answers =
-                    repair::repair_unloaded(dir, &partition, topic, is_dense, tier, io).await;
+                let has_answers = repair_unloaded(dir, &partition, topic, is_dense, tier, io).await;
                 let is_replicated = topic
                     .partition(partition.partition)
                     .is_some_and(|state| state.replicas.len() > 1);

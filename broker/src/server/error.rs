@@ -3,16 +3,14 @@
 use std::path::PathBuf;
 
 use strandline_bucket::{BucketError, OpenBucketError};
+use strandline_cut_writer::bucket_id::IdentityError;
 use strandline_env::TaskPanic;
-use strandline_hosting::LogDirsError;
+use strandline_hosting::{ForeignDirectory, LogDirsError};
 use strandline_log::LogError;
 use strandline_metadata::{OpenError, RequestError};
-use strandline_node::ForeignDirectory;
 use strandline_security::{SaslError, TlsError};
 use strandline_tiering::TieringError;
 use strandline_types::BrokerId;
-
-use crate::export::bucket_id::IdentityError;
 
 /// A location that lacks what the cluster has written.
 #[derive(Debug, thiserror::Error)]
@@ -33,7 +31,7 @@ impl From<IdentityError> for ServerError {
     fn from(error: IdentityError) -> Self {
         match error {
             IdentityError::Tier(error) => error.into(),
-            IdentityError::Catalogue(error) => error.into(),
+            IdentityError::CutStore(error) => error.into(),
         }
     }
 }
@@ -131,7 +129,7 @@ pub(crate) enum ServerError {
     #[error("a rebuild has not finished in {}: run 'strandline rebuild' again", .0.display())]
     UnfinishedRebuild(PathBuf),
     #[error(
-        "the bucket holds a recovery catalogue of cluster {0}, but this node's metadata is new: empty the directories of all nodes and run \
+        "the bucket holds cuts of cluster {0}, but this node's metadata is new: empty the directories of all nodes and run \
          'strandline rebuild', or give the new cluster another strandline.cluster.id"
     )]
     NeedsRebuild(String),
@@ -152,8 +150,8 @@ pub(crate) enum ServerError {
     Twin(PathBuf),
     #[error("cannot use the metadata directory")]
     MetadataDir(#[source] std::io::Error),
-    #[error("cannot read the recovery catalogue")]
-    Catalogue(#[from] strandline_recovery::RecoveryError),
+    #[error("cannot read the cuts")]
+    CutStore(#[from] strandline_cut::CutError),
     #[error("all log directories failed")]
     AllLogDirsFailed(#[source] LogError),
     #[error("the broker must stop")]

@@ -6,11 +6,10 @@
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, Diagnosis};
+use strandline_bucket::{Bucket, Diagnosis, bucket_options};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_metadata::has_no_metadata;
-use strandline_node::bucket_options;
 
 use crate::server::error::ServerError;
 

@@ -8,10 +8,9 @@ use std::time::Duration;
 use strandline_config::LiveConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::floor::{self, FLOOR_METADATA_VERSION};
-use strandline_metadata::{Image, METADATA_VERSION, Metadata, WaitingBroker};
+use strandline_metadata::{Image, Metadata, WaitingBroker, features};
 use strandline_net::{BoundListener, Network, OpenListeners};
-use strandline_node::features;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, METADATA_VERSION};
 use tokio::sync::Mutex;
 
 use crate::api::below_floor::BelowFloor;

@@ -12,14 +12,13 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, bucket_options};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutError, CutStore, Liveness, LivenessCheck};
 use strandline_env::Clock;
 use strandline_metadata::{
     FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
 };
-use strandline_node::bucket_options;
-use strandline_recovery::{Catalogue, Liveness, LivenessCheck, RecoveryError};
 use strandline_tiering::CopyMark;
 use strandline_types::VoterAddress;
 use tokio::sync::Mutex;
@@ -230,7 +229,7 @@ impl Gate {
         state.bucket.clone()
     }
 
-    async fn silent(&self, state: &mut State) -> Result<Vec<SilentCluster>, RecoveryError> {
+    async fn silent(&self, state: &mut State) -> Result<Vec<SilentCluster>, CutError> {
         let Some(bucket) = &self.bucket(state) else {
             return Ok(Vec::new());
         };
@@ -238,7 +237,7 @@ impl Gate {
         let found = match own_id {
             _ if !state.clusters.is_empty() => state.clusters.keys().cloned().collect(),
             Some(id) => vec![id.clone()],
-            None => Catalogue::clusters(bucket).await?,
+            None => CutStore::clusters(bucket).await?,
         };
         let mut silent = Vec::new();
         let mut taken = HashMap::new();
@@ -285,7 +284,7 @@ impl Gate {
         state: &mut State,
         minority_entry: Option<u64>,
         may_form: bool,
-    ) -> Result<Verdict, RecoveryError> {
+    ) -> Result<Verdict, CutError> {
         let silent = self.silent(state).await?;
         let own_id = self.config.strandline.cluster_id.as_deref();
         let verdict = decide(&silent, own_id, self.may_rebuild(), minority_entry);
@@ -329,7 +328,7 @@ impl Gate {
         let verdict = self.verdict(&mut state, minority_entry, may_form);
         let verdict = match self.clock.timeout(timeout, verdict).await {
             Ok(Ok(verdict)) => verdict,
-            Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && needs_store => {
+            Ok(Err(CutError::Bucket(error))) if error.is_retriable() && needs_store => {
                 Verdict::Wait(format!("{outage}: {error}"))
             }
             Err(_) if needs_store => Verdict::Wait(outage.to_owned()),
@@ -377,19 +376,19 @@ async fn watch(
     bucket: &Arc<Bucket>,
     cluster_id: &str,
     has_own_id: bool,
-) -> Result<Option<Watched>, RecoveryError> {
-    let catalogue = &Catalogue::new(Arc::clone(bucket), cluster_id);
-    let Some(number) = catalogue.numbers().await?.pop() else {
+) -> Result<Option<Watched>, CutError> {
+    let cut_store = &CutStore::new(Arc::clone(bucket), cluster_id);
+    let Some(number) = cut_store.numbers().await?.pop() else {
         return Ok(None);
     };
-    let metadata_offset = match catalogue.read(number).await {
+    let metadata_offset = match cut_store.read(number).await {
         Ok(cut) if cut.topics.is_empty() && !has_own_id => return Ok(None),
         Ok(cut) => cut.metadata_offset,
         Err(error) if error.is_loss() => -1,
         Err(error) => return Err(error),
     };
     Ok(Some(Watched {
-        liveness_check: LivenessCheck::take(catalogue, &[]).await?,
+        liveness_check: LivenessCheck::take(cut_store, &[]).await?,
         metadata_offset,
         is_copy: !has_own_id && CopyMark::is_on(bucket, cluster_id).await?,
     }))

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use strandline_env::{PoolError, Shutdown, TaskPanic, freed_memory, huge_pages};
 use strandline_hosting::Applied;
-use strandline_hosting::tiering::{deletion, local_retention};
+use strandline_hosting::tier_state::local_retention;
+use strandline_hosting::tiering::deletion;
 use strandline_metadata::Image;
 use strandline_types::{
     CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC, TopicName,
@@ -13,8 +14,7 @@ use strandline_types::{
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::cluster::configs;
-use crate::cluster::leader_balance;
+use crate::cluster::{configs, leader_balance};
 
 /// How often to check whether freed memory should be returned to the operating system.
 const FREED_MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -71,7 +71,7 @@ pub(crate) async fn apply_image(
         return;
     }
     broker.replicas.expect(&image);
-    strandline_hosting::history::follow_purged_copies(&broker.replicas, &image);
+    strandline_undo::follow_purged_copies(&broker.replicas, &image);
     let racks = image.cluster().brokers();
     broker
         .zones

@@ -9,9 +9,8 @@ use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, OpenError, PeerEncryption,
-    clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
+    clear_unused, features, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
 };
-use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
 
 use crate::cluster::configs::{self, Validator};

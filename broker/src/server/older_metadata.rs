@@ -9,14 +9,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_config::{BrokerConfig, Secret};
+use strandline_cut::stored_image::{self, ImageError, own_retention};
+use strandline_cut::{CutError, CutStore, Writer};
 use strandline_env::files;
 use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, CutMetadata, Growth,
-    Image, RequestError, SaferSettings, Undo,
+    Image, RequestError, SaferSettings, Undo, location,
 };
-use strandline_node::exported_image::{self, ImageError, own_retention};
-use strandline_node::location;
-use strandline_recovery::{Catalogue, RecoveryError, Writer};
 use strandline_tiering::{LastRun, RemotePartitionId, TieringError, partition_prefixes};
 use strandline_types::{BrokerId, TIERED_COMPACTION};
 
@@ -127,9 +126,9 @@ pub(super) async fn compare(
     }
     let (first_epoch, first_offset) = first_start(node, last_run).unzip();
     let runs = last_run.zip(first_epoch.or(node.previous_epoch));
-    let catalogue = Catalogue::new(Arc::clone(node.tier.bucket()), metadata.cluster_id());
+    let cut_store = CutStore::new(Arc::clone(node.tier.bucket()), metadata.cluster_id());
     let lacks_run = runs.is_some_and(|(run, known)| run.broker_epoch > known)
-        || may_be_copy && node.has_missed(last_writer(&catalogue).await?).await?;
+        || may_be_copy && node.has_missed(last_writer(&cut_store).await?).await?;
     let mut uncompared = Changes {
         is_outdated: lacks_run || location::was_recovered(config),
         ..Changes::default()
@@ -137,8 +136,8 @@ pub(super) async fn compare(
     if config.strandline.recovery_interval_ms == 0 {
         return Ok(uncompared);
     }
-    for number in catalogue.numbers().await?.into_iter().rev() {
-        let Some(cut) = unless_lost(catalogue.read(number).await)? else {
+    for number in cut_store.numbers().await?.into_iter().rev() {
+        let Some(cut) = unless_lost(cut_store.read(number).await)? else {
             continue;
         };
         let own = metadata.image();
@@ -160,10 +159,10 @@ pub(super) async fn compare(
         if !is_older && !may_be_copy || !is_own_bucket {
             break;
         }
-        let Some(object) = unless_lost(catalogue.get(&cut.metadata).await)? else {
+        let Some(object) = unless_lost(cut_store.get(&cut.metadata).await)? else {
             continue;
         };
-        let writer = last_writer(&catalogue).await?;
+        let writer = last_writer(&cut_store).await?;
         let is_own_beat = writer.map(|writer| writer.generation == own.generation());
         let Some(newer) = decode(node, &object, is_certain || is_own_beat == Some(false))? else {
             tracing::info!(
@@ -200,8 +199,8 @@ pub(super) async fn compare(
     Ok(uncompared)
 }
 
-async fn last_writer(catalogue: &Catalogue) -> Result<Option<Writer>, RecoveryError> {
-    let stored = catalogue.heartbeat().await?;
+async fn last_writer(cut_store: &CutStore) -> Result<Option<Writer>, CutError> {
+    let stored = cut_store.heartbeat().await?;
     Ok(stored.and_then(|(beat, _)| beat?.writer))
 }
 
@@ -212,7 +211,7 @@ fn decode(
     is_needed: bool,
 ) -> Result<Option<Image>, ServerError> {
     let secret = node.config.strandline.recovery_secret.as_ref();
-    let records = exported_image::decode(object, secret.map(Secret::expose));
+    let records = stored_image::decode(object, secret.map(Secret::expose));
     if is_needed && matches!(records, Err(ImageError::NoSecret | ImageError::WrongSecret)) {
         require_consent(node)?;
     }
@@ -232,7 +231,7 @@ fn require_consent(node: &SplitBrainCheck<'_>) -> Result<(), ServerError> {
     ))))
 }
 
-fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryError> {
+fn unless_lost<T>(read: Result<T, CutError>) -> Result<Option<T>, CutError> {
     match read {
         Err(error) if error.is_loss() => Ok(None),
         read => read.map(Some),

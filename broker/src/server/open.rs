@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_cut_writer::Participant;
 use strandline_env::sockets::ServerSocket;
 use strandline_env::{Clock, Parallelism, Pool, PoolOptions, Shutdown, Tasks, open_file_limit};
 use strandline_fetch_session::FetchSessions;
@@ -11,8 +12,8 @@ use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaM
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
-use strandline_node::schema_registry;
 use strandline_replay::Replay;
+use strandline_schemas::schema_registry;
 use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::RemoteTier;
@@ -28,12 +29,10 @@ use crate::cluster::heartbeat;
 use crate::cluster::last_contact::LastContact;
 use crate::cluster::leaving_brokers::LeavingBrokers;
 use crate::cluster::peers::{Peers, RequestOrder};
-use crate::coordinators::settings;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
-    ShareCoordinators, TransactionCoordinators,
+    ShareCoordinators, TransactionCoordinators, settings,
 };
-use crate::export::Participant;
 use crate::long_requests::LongRequests;
 use crate::observability::health::{Health, Phase};
 use crate::observability::metrics::BrokerMetrics;
@@ -42,19 +41,17 @@ use crate::searches::Searches;
 use crate::security::exposure::Exposure;
 use crate::security::new_producers::NewProducers;
 use crate::security::quotas::Quotas;
-use crate::server::bucket_check;
 use crate::server::damaged_logs::Unloaded;
 use crate::server::error::ServerError;
-use crate::server::first_start;
 use crate::server::floor::OpenedNode;
 use crate::server::formation::Gate;
-use crate::server::housekeeping;
 use crate::server::logs::open_logs;
 use crate::server::metadata::{TaskContext, open_metadata};
 use crate::server::registration::{Run, begin_run};
 use crate::server::sasl::StoredUsers;
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::{open_parcels, open_tier};
+use crate::server::{bucket_check, first_start, housekeeping};
 use crate::share::queues::Queues;
 use crate::share::states::ShareStates;
 
@@ -160,7 +157,7 @@ pub(crate) async fn open(
         lag: Default::default(),
         links: Default::default(),
         balancer: Balancer::new(&host, &metadata, &security.tls),
-        export: Participant::new(&host, &cluster_id, registry),
+        cuts: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id: BrokerId(config.settings.node_id),
         broker_epoch: run.broker_epoch,

@@ -5,15 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
+use strandline_cut::CutStore;
+use strandline_cut::stored_image::own_retention;
 use strandline_env::random_uuid;
-use strandline_hosting::LogDirs;
-use strandline_hosting::disks::completeness;
 use strandline_hosting::disks::unsettled_replicas::{PreviousRun, UnsettledReplicas};
-use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
+use strandline_hosting::{LogDirs, completeness};
+use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata, features};
 use strandline_net::BoundListener;
-use strandline_node::exported_image::own_retention;
-use strandline_node::features;
-use strandline_recovery::Catalogue;
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
@@ -147,10 +145,10 @@ async fn is_rolled_back(
     dirs: &LogDirs,
     node_id: BrokerId,
 ) -> bool {
-    let catalogue = Catalogue::new(Arc::clone(tier.bucket()), metadata.cluster_id());
+    let cut_store = CutStore::new(Arc::clone(tier.bucket()), metadata.cluster_id());
     let read = async {
-        let number = catalogue.numbers().await.ok()?.pop()?;
-        catalogue.read(number).await.ok()
+        let number = cut_store.numbers().await.ok()?.pop()?;
+        cut_store.read(number).await.ok()
     };
     let cut = tier
         .bucket()

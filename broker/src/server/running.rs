@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_console::Console;
+use strandline_cut_writer;
 use strandline_env::Shutdown;
-use strandline_hosting::disks::log_moves;
-use strandline_hosting::replication::isr;
-use strandline_hosting::restore_task;
-use strandline_hosting::tiering::{bucket_survey, disk_watermark};
+use strandline_hosting::repair::bucket_survey;
+use strandline_hosting::tiering::disk_watermark;
+use strandline_hosting::{isr, log_moves, restore_task};
 use strandline_metadata::Image;
 use strandline_telemetry::{MetricsRegistry, finish_log};
 use strandline_tiering::LastRun;
@@ -24,7 +24,7 @@ use crate::server::stop::begin_stop;
 use crate::server::{
     bucket_check, hanging_disks, housekeeping, password_files, replay, security, tier,
 };
-use crate::{console, export, history, import};
+use crate::{console, history, import};
 
 /// How long shutdown waits for unfinished tasks.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ pub(super) async fn finish(broker: &Arc<Broker>, shutdown: &Shutdown, is_healthy
 /// The clients go first, so that the cut has every acknowledged record.
 async fn take_final_cut(broker: &Broker) {
     broker.listeners.close().await;
-    export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
+    strandline_cut_writer::take_final_cut(&broker.cuts, &broker.metadata, broker.peers()).await;
 }
 
 /// Serves until a stop signal or a fatal error, and then moves the leaderships to other brokers.
@@ -65,22 +65,22 @@ pub(super) async fn run_until_stopped(
     health: &Health,
     stop: impl Future<Output = ()>,
 ) -> Option<ServerError> {
-    let mut export = Box::pin(export_until_rebuilt(broker));
+    let mut cuts = Box::pin(cut_until_rebuilt(broker));
     let mut failure = tokio::select! {
         () = stop => None,
         never = become_ready(broker, node, health) => never,
         why = failed(broker) => Some(why),
         why = bucket_check::check_later(broker) => Some(why),
         why = replay::follow(broker) => Some(why),
-        why = &mut export => Some(why),
+        why = &mut cuts => Some(why),
     };
     tracing::info!("stopping");
     let config = broker.config.get();
     let is_healthy = failure.is_none();
-    // This can wait for minutes, in which the broker may fail or still be the exporter.
+    // This can wait for minutes, in which the broker may fail or still be the cut coordinator.
     tokio::select! {
         () = begin_stop(health, node, &config, is_healthy, &broker.clock) => {}
-        why = export, if is_healthy => failure = Some(why),
+        why = cuts, if is_healthy => failure = Some(why),
         why = failed(broker), if is_healthy => failure = Some(why),
     }
     // The only broker of a quorum needs that quorum for its cut, so it cannot wait until the end.
@@ -132,7 +132,7 @@ pub(super) fn start_tasks(
         metadata: broker.metadata.clone(),
     };
     strandline_hosting::health::start(&broker.host(), Arc::new(questions), shutdown);
-    strandline_hosting::work::start_repairs(&broker.host(), shutdown);
+    strandline_hosting::jobs::start_repairs(&broker.host(), shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);
     password_files::start(broker, shutdown);
@@ -153,9 +153,9 @@ pub(super) fn start_tasks(
     console::start(broker, shutdown)
 }
 
-/// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.
-async fn export_until_rebuilt(broker: &Broker) -> ServerError {
-    export::run(&broker.export, &broker.metadata, broker.peers()).await;
+/// Takes the cuts. Returns only if the cluster was rebuilt on other nodes.
+async fn cut_until_rebuilt(broker: &Broker) -> ServerError {
+    strandline_cut_writer::run(&broker.cuts, &broker.metadata, broker.peers()).await;
     // The end of this run must not replace the new cluster's record of its own.
     if let Some(tier) = broker.replicas.tier() {
         tier.set_locked(true);

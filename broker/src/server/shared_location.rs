@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, bucket_options};
+use strandline_cut::CutStore;
 use strandline_metadata::Image;
-use strandline_node::bucket_options;
-use strandline_recovery::Catalogue;
 use strandline_types::{BrokerId, millis_or_zero};
 
 use crate::server::error::ServerError;
@@ -60,7 +59,7 @@ pub(super) enum Silence {
 /// Fails if running brokers use the `former` location, and that is another location than this node's.
 pub(super) async fn check(
     node: &SplitBrainCheck<'_>,
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     former: Former<'_>,
     silence: Silence,
 ) -> Result<Others, ServerError> {
@@ -78,7 +77,7 @@ pub(super) async fn check(
             .flatten(),
         Former::Endpoint => None,
     };
-    let first = node.metadata.image().export().heartbeat;
+    let first = node.metadata.image().cuts().heartbeat;
     // The brokers of a stopped cluster stay registered for a session.
     let fencing = millis_or_zero(node.config.settings.broker_session_timeout_ms) + MARGIN;
     let max_wait = match (is_same, silence) {
@@ -91,7 +90,7 @@ pub(super) async fn check(
     let mut numbered_at = None;
     loop {
         let image = node.metadata.image();
-        let heartbeat = catalogue.heartbeat().await?;
+        let heartbeat = cut_store.heartbeat().await?;
         let writer = heartbeat.and_then(|(beat, _)| beat?.writer);
         let has_cluster_moved = matches!(former, Former::Url(_))
             && image.bucket().is_some_and(|bucket| bucket.url == *url);
@@ -104,7 +103,7 @@ pub(super) async fn check(
         if !has_others(node, &image) || is_over && silence == Silence::Accept {
             return Ok(Others::AreIdle);
         }
-        if image.export().heartbeat > first {
+        if image.cuts().heartbeat > first {
             numbered_at.get_or_insert(clock.instant());
         }
         if is_over || numbered_at.is_some_and(|at| clock.since(at) > MARGIN) {

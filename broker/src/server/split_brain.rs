@@ -10,13 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
-use strandline_metadata::{Image, Metadata, NextHeartbeat};
-use strandline_node::location;
-use strandline_recovery::{Catalogue, Heartbeat, Liveness, LivenessCheck, Writer};
+use strandline_cut::{CutStore, Heartbeat, Liveness, LivenessCheck, Writer};
+use strandline_cut_writer::heartbeats;
+use strandline_metadata::{Image, Metadata, NextHeartbeat, location};
 use strandline_tiering::{LastRun, RemoteTier};
 use strandline_types::{BrokerId, millis_or_zero};
 
-use crate::export::heartbeats;
 use crate::server::error::ServerError;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,13 +43,13 @@ pub(super) struct SplitBrainCheck<'a> {
 }
 
 impl SplitBrainCheck<'_> {
-    pub(super) fn catalogue(&self) -> Catalogue {
-        Catalogue::new(Arc::clone(self.tier.bucket()), self.metadata.cluster_id())
+    pub(super) fn cut_store(&self) -> CutStore {
+        CutStore::new(Arc::clone(self.tier.bucket()), self.metadata.cluster_id())
     }
 
     /// Returns `true` if the node may be a copy. `last_run` is the bucket's record of this broker.
     pub(super) async fn is_needed(&self, last_run: Option<LastRun>) -> Result<bool, ServerError> {
-        let Some((beat, _)) = self.catalogue().heartbeat().await? else {
+        let Some((beat, _)) = self.cut_store().heartbeat().await? else {
             return Ok(false);
         };
         let config = self.config;
@@ -78,7 +77,7 @@ impl SplitBrainCheck<'_> {
         let is_ahead = || {
             let image = self.metadata.image();
             writer.is_some_and(|writer| {
-                writer.generation == image.generation() && writer.number > image.export().heartbeat
+                writer.generation == image.generation() && writer.number > image.cuts().heartbeat
             })
         };
         if !is_ahead() {
@@ -90,15 +89,15 @@ impl SplitBrainCheck<'_> {
 
     /// Waits until no twin can be alive. Fails if one is.
     pub(super) async fn wait(&self) -> Result<(), ServerError> {
-        let catalogue = self.catalogue();
+        let cut_store = self.cut_store();
         let clock = self.tier.bucket().clock();
         let started = clock.instant();
         let mut foreign_beats = 0;
         // The controller of a copy needs this long to fence the registrations that it has copied.
         let fencing =
             millis_or_zero(self.config.settings.broker_session_timeout_ms) + 2 * POLL_INTERVAL;
-        let mut liveness_check = self.start_liveness_check(&catalogue).await?;
-        let mut beat = catalogue.heartbeat().await?.and_then(|stored| stored.0);
+        let mut liveness_check = self.start_liveness_check(&cut_store).await?;
+        let mut beat = cut_store.heartbeat().await?.and_then(|stored| stored.0);
         if !liveness_check.remaining().is_zero() {
             tracing::info!(
                 max_wait_s = liveness_check.remaining().as_secs() + 1,
@@ -109,7 +108,7 @@ impl SplitBrainCheck<'_> {
             let life = liveness_check.check().await?;
             if let Liveness::Alive(newest) = life {
                 beat = newest;
-                liveness_check = self.start_liveness_check(&catalogue).await?;
+                liveness_check = self.start_liveness_check(&cut_store).await?;
             }
             let writer = beat.and_then(|beat| beat.writer);
             let has_missed = self.has_missed(writer).await?;
@@ -136,7 +135,7 @@ impl SplitBrainCheck<'_> {
 
     async fn start_liveness_check(
         &self,
-        catalogue: &Catalogue,
+        cut_store: &CutStore,
     ) -> Result<LivenessCheck, ServerError> {
         let image = self.metadata.image();
         let keys = image
@@ -144,7 +143,7 @@ impl SplitBrainCheck<'_> {
             .brokers()
             .map(|broker| self.tier.last_run_key_of(broker.id));
         let mut liveness_check =
-            LivenessCheck::take(catalogue, &catalogue.runs(keys.collect()).await?).await?;
+            LivenessCheck::take(cut_store, &cut_store.runs(keys.collect()).await?).await?;
         if self.config.is_in_cluster() {
             liveness_check.ignore_starts();
         }
@@ -177,9 +176,9 @@ impl SplitBrainCheck<'_> {
         has_waited: bool,
     ) -> Result<(), ServerError> {
         let has_moved = location::has_changed(self.config) == Some(true);
-        let catalogue = self.catalogue();
+        let cut_store = self.cut_store();
         if (has_waited || has_moved)
-            && let Some((old, _)) = catalogue.heartbeat().await?
+            && let Some((old, _)) = cut_store.heartbeat().await?
         {
             let request = NextHeartbeat {
                 above: old
@@ -195,7 +194,7 @@ impl SplitBrainCheck<'_> {
                 ..heartbeats::heartbeat(self.config, broker_epoch, self.metadata)
             };
             let clock = self.tier.bucket().clock();
-            heartbeats::write(self.metadata, &catalogue, heartbeat, clock).await?;
+            heartbeats::write(self.metadata, &cut_store, heartbeat, clock).await?;
         }
         if let Err(error) = location::settle(self.config) {
             tracing::debug!(%error, "cannot record the node's place: the next start checks again");

@@ -4,9 +4,8 @@
 //! checks compare the location with the newest cut that the metadata knows. A node with a changed
 //! `strandline.store.url`, account or endpoint refuses a stale location. Any other serves, and waits for the cut.
 
-use strandline_metadata::{Image, KnownCut};
-use strandline_node::location;
-use strandline_recovery::{BrokerRun, Catalogue, RecoveryError, find_short_chain};
+use strandline_cut::{BrokerRun, CutError, CutStore, find_short_chain};
+use strandline_metadata::{Image, KnownCut, location};
 use strandline_tiering::AcceptedLoss;
 
 use crate::server::error::{ServerError, StaleBucket};
@@ -19,15 +18,15 @@ pub(super) async fn require_cut(
     node: &SplitBrainCheck<'_>,
 ) -> Result<Option<KnownCut>, ServerError> {
     let image = node.metadata.image();
-    let Some(cut) = image.export().cut else {
+    let Some(cut) = image.cuts().cut else {
         return Ok(None);
     };
-    let catalogue = node.catalogue();
+    let cut_store = node.cut_store();
     let consent = AcceptedLoss(node.tier);
-    if catalogue.has_reached(cut.number, cut.taken_ms).await?
+    if cut_store.has_reached(cut.number, cut.taken_ms).await?
         || consent.covers(cut.number).await?
         // A cluster without topics may begin in a new bucket.
-        || image.topics().is_empty() && catalogue.numbers().await?.is_empty()
+        || image.topics().is_empty() && cut_store.numbers().await?.is_empty()
     {
         return Ok(Some(cut));
     }
@@ -63,16 +62,16 @@ async fn has_held_cluster(node: &SplitBrainCheck<'_>) -> Result<bool, ServerErro
     if !ids.is_some_and(|(found, id)| found.id == id || found.originals.contains(&id)) {
         return Ok(false);
     }
-    let catalogue = node.catalogue();
-    if !catalogue.numbers().await?.is_empty() {
+    let cut_store = node.cut_store();
+    if !cut_store.numbers().await?.is_empty() {
         return Ok(true);
     }
     // A cluster that has moved before its first cut has left only runs, which are newer than its id.
     let id = node.tier.bucket().head(&node.tier.identity_key()).await;
-    let id_ms = id.map_err(RecoveryError::from)?.last_modified_ms;
-    let runs = recorded_runs(node, &catalogue).await?;
+    let id_ms = id.map_err(CutError::from)?.last_modified_ms;
+    let runs = recorded_runs(node, &cut_store).await?;
     Ok(runs.iter().any(|run| run.modified_ms > id_ms)
-        || !catalogue.discover().await?.partitions.is_empty())
+        || !cut_store.discover().await?.partitions.is_empty())
 }
 
 /// Fails if the node's URL differs from the cluster's, or its endpoint from that of its last run, and its location
@@ -109,10 +108,10 @@ async fn check_new_location(
     silence: Silence,
 ) -> Result<(), ServerError> {
     let image = node.metadata.image();
-    let catalogue = node.catalogue();
+    let cut_store = node.cut_store();
     let mut is_accepted = false;
-    if let Some(cut) = image.export().cut
-        && !catalogue.has_reached(cut.number, cut.taken_ms).await?
+    if let Some(cut) = image.cuts().cut
+        && !cut_store.has_reached(cut.number, cut.taken_ms).await?
     {
         require_consent(node, former, cut.number, lacks(cut)).await?;
         is_accepted = true;
@@ -122,19 +121,19 @@ async fn check_new_location(
     } else {
         silence
     };
-    if shared_location::check(node, &catalogue, former, silence).await? == Others::UseIt {
+    if shared_location::check(node, &cut_store, former, silence).await? == Others::UseIt {
         return Ok(());
     }
     // The others may have taken a cut before they stopped.
-    let newest = node.metadata.image().export().cut;
-    if let Some(cut) = newest.filter(|_| newest != image.export().cut)
-        && !catalogue.has_reached(cut.number, cut.taken_ms).await?
+    let newest = node.metadata.image().cuts().cut;
+    if let Some(cut) = newest.filter(|_| newest != image.cuts().cut)
+        && !cut_store.has_reached(cut.number, cut.taken_ms).await?
     {
         return require_consent(node, former, cut.number, lacks(cut)).await;
     }
     // A tool that copies a live bucket reaches the cuts last.
     if !is_accepted
-        && let Some(cut) = catalogue.newest_readable().await?
+        && let Some(cut) = cut_store.newest_readable().await?
         && let Some(why) = find_short_chain(node.tier, &cut).await?
     {
         return require_consent(node, former, cut.number, why).await;
@@ -181,15 +180,15 @@ pub(super) async fn note_lost_bucket(
         return Ok(());
     };
     let is_same_url = known.url == node.config.store_url;
-    let cut = image.export().cut.map_or(0, |cut| cut.number);
-    let catalogue = node.catalogue();
+    let cut = image.cuts().cut.map_or(0, |cut| cut.number);
+    let cut_store = node.cut_store();
     // A copy, even an unfinished one, has partitions. Before the first cut, only the runs tell the
     // bucket of a young cluster from a lost one.
     if (is_same_url && cut > 0 || !has_run)
-        && catalogue.newest_from(cut).await?.is_none()
-        && catalogue.numbers().await?.is_empty()
-        && (cut > 0 || recorded_runs(node, &catalogue).await?.is_empty())
-        && catalogue.discover().await?.partitions.is_empty()
+        && cut_store.newest_from(cut).await?.is_none()
+        && cut_store.numbers().await?.is_empty()
+        && (cut > 0 || recorded_runs(node, &cut_store).await?.is_empty())
+        && cut_store.discover().await?.partitions.is_empty()
     {
         AcceptedLoss(node.tier).assume(cut).await?;
     }
@@ -198,10 +197,10 @@ pub(super) async fn note_lost_bucket(
 
 async fn recorded_runs(
     node: &SplitBrainCheck<'_>,
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
 ) -> Result<Vec<BrokerRun>, ServerError> {
     let image = node.metadata.image();
     let brokers = image.cluster().brokers();
     let keys = brokers.map(|broker| node.tier.last_run_key_of(broker.id));
-    Ok(catalogue.runs(keys.collect()).await?)
+    Ok(cut_store.runs(keys.collect()).await?)
 }

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
-use strandline_node::stop_signal;
+use strandline_env::{Clock, stop_signal};
 
 use crate::observability::health::{Findings, Health, Node, Phase};
 

@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
+use strandline_bucket::{
+    Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError, bucket_options,
+};
 use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Parallelism, Shutdown};
 use strandline_hosting::index::{IndexMetrics, IndexResources, Indexes};
-use strandline_hosting::{Host, Tables, work};
+use strandline_hosting::{Host, jobs, work};
 use strandline_lake::{
     CatalogLogin, CatalogOptions, CurrentCatalog, Lake, LakeMetrics, SharedSigner,
 };
-use strandline_node::{bucket_options, schema_registry};
+use strandline_schemas::schema_registry;
+use strandline_tables::Tables;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -45,9 +48,7 @@ pub(super) fn open_parcels(host: &Host, registry: &MetricsRegistry) -> Option<Ar
     let tier = host.replicas.tier()?;
     let config = host.config.get();
     let mut client = bucket_options(&config, &host.clock);
-    if !host.clock.is_manual() {
-        client.background = Background::batch_threads("parcel");
-    }
+    client.background = Background::batch_threads("parcel");
     let options = ParcelOptions {
         bucket: Arc::clone(tier.bucket()),
         client,
@@ -65,8 +66,9 @@ pub(super) fn maintain_parcels(broker: &Arc<Broker>, shutdown: &Shutdown) {
     };
     let of = Arc::clone(broker);
     let must_sweep = move || {
-        let is_exporter = of.metadata.image().cluster().exporter() == Some(of.node_id);
-        is_exporter
+        let is_cut_coordinator =
+            of.metadata.image().cluster().cut_coordinator() == Some(of.node_id);
+        is_cut_coordinator
             && of.zones.are_several()
             && of.replicas.tier().is_some_and(|tier| !tier.is_locked())
     };
@@ -94,11 +96,11 @@ impl Store {
         let mut options = bucket_options(config, clock);
         let pools = config.pool_sizes();
         options.idle_buffer_bytes = usize::try_from(pools.idle_buffer_bytes).unwrap_or(usize::MAX);
-        let downloads = background("store", clock);
+        let downloads = Background::threads("store");
         options.background = downloads.clone();
         let connections = Parallelism::get().upload_connections;
         options.max_concurrent_reads = options.max_concurrent_reads.max(2 * connections);
-        // The uploads and the export may both be busy.
+        // The uploads and the cut may both be busy.
         options.max_concurrent_writes = options.max_concurrent_writes.max(2 * connections);
         let url = config.store_url.clone();
         let bucket =
@@ -123,7 +125,7 @@ impl Store {
         let mut options =
             RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
         options.downloads = self.downloads.clone();
-        options.uploads = background("upload", self.bucket.clock());
+        options.uploads = Background::threads("upload");
         options.upload_memory_bytes = ours.upload_memory_bytes;
         options.upload_connections = Parallelism::get().upload_connections;
         options.read_ahead_budget_bytes = ours.read_ahead_memory_bytes;
@@ -153,7 +155,7 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
     };
     let lake = Lake {
         bucket: Arc::clone(tier.bucket()),
-        cpu: background("table", &host.clock),
+        cpu: Background::threads("table"),
         workers: Arc::new(tokio::sync::Semaphore::new(
             host.config.get().strandline.table_workers,
         )),
@@ -161,11 +163,8 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
         metrics: LakeMetrics::register(registry),
     };
     let indexes = IndexResources {
-        builders: background("index", &host.clock),
-        lookups: match host.clock.is_manual() {
-            true => Background::default(),
-            false => Background::batch_threads("lookup"),
-        },
+        builders: Background::threads("index"),
+        lookups: Background::batch_threads("lookup"),
         registry: lake.registry.clone(),
         metrics: IndexMetrics::register(registry),
     };
@@ -175,8 +174,8 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
     let options = move || catalog_options(&config.get(), signer.clone());
     let catalog = CurrentCatalog::new(options, host.clock.clone());
     let tables = Tables::new(host, metadata, lake, catalog, shutdown);
-    let tables = broker.tables.get_or_init(|| tables);
-    work::start(host, metadata, tables, &broker.cleaner, shutdown);
+    broker.tables.get_or_init(|| tables).start();
+    jobs::start_tiering(host, &broker.cleaner, shutdown);
 }
 
 /// Returns `None` if the broker has no Iceberg catalogue.
@@ -220,13 +219,4 @@ fn catalog_signer(config: &BrokerConfig, clock: &Clock) -> Option<SharedSigner> 
     };
     let signer = CloudSigner::new(service, bucket_options(config, clock));
     Some(SharedSigner(Arc::new(signer)))
-}
-
-/// Returns low-priority threads (F-67). A test that controls the time keeps the work on its own runtime.
-fn background(name: &'static str, clock: &Clock) -> Background {
-    if clock.is_manual() {
-        Background::default()
-    } else {
-        Background::threads(name)
-    }
 }

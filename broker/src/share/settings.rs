@@ -1,8 +1,7 @@
 //! The settings that apply to a share group now.
 
 use strandline_config::{LiveConfig, ShareGroupConfig};
-use strandline_metadata::{ConfigResource, Image};
-use strandline_node::features::SHARE_VERSION;
+use strandline_metadata::{ConfigResource, Image, SHARE_VERSION};
 use strandline_share::Limits;
 
 /// The level of `share.version` that has dead-letter queues (KIP-1191).

@@ -13,7 +13,7 @@ use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC
 use crate::cluster::peers::{Bundles, Peers, RequestOrder, Sender};
 use crate::coordinators::{ShareCoordinators, coordinator_of};
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Executes requests on their coordinators, and returns the replies in order.
     pub(crate) ShareRequests(Vec<Routed>) -> Vec<StateReply>, "share_state";
 }

@@ -7,7 +7,7 @@ use proptest::sample::{select, subsequence};
 use strandline_replication::PartitionState;
 use strandline_types::{BrokerId, BrokerList, TopicName};
 
-use super::*;
+use crate::*;
 
 mod lacks;
 mod traffic;

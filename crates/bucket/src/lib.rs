@@ -10,6 +10,7 @@
 mod activity;
 mod body;
 mod bucket;
+mod chain;
 mod checksum;
 mod copy;
 mod delete;
@@ -38,6 +39,7 @@ mod renewal;
 mod response_text;
 mod rest;
 mod retry;
+mod settings;
 mod slow_gets;
 mod storage_class;
 mod streaming;
@@ -49,6 +51,7 @@ mod watch;
 
 pub use activity::Activity;
 pub use bucket::{Bucket, ObjectInfo, PARCELS_PREFIX, RangeRead};
+pub use chain::{Appended, Link, ObjectChain};
 pub use checksum::BodyHasher;
 pub use diagnosis::Diagnosis;
 pub use environment::Environment;
@@ -69,6 +72,7 @@ pub use protection::surcharges::Surcharges;
 pub use put_body::PutBody;
 pub use put_new::PutNew;
 pub use retry::{RetryPolicies, RetryPolicy};
+pub use settings::bucket_options;
 pub use unfinished::UnfinishedUpload;
 pub use watch::TestKeys;
 

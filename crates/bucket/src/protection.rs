@@ -93,7 +93,7 @@ fn log(url: &str, protection: &Protection) {
     if protection.soft_delete_days > 0 {
         tracing::warn!(
             %url, days = protection.soft_delete_days,
-            "the bucket uses soft delete: every deleted object is billed for this many more days, including the recovery catalogue's short-lived ones. Disable soft delete unless you need it"
+            "the bucket uses soft delete: every deleted object is billed for this many more days, including the cuts' short-lived ones. Disable soft delete unless you need it"
         );
     }
     match protection.old_versions {

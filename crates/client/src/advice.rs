@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use strandline_calls::commands::{EstimateLag, EstimateTable, Lag};
 use strandline_config::{Removal, broker_setting, group_settings, topic_setting};
-use strandline_node::call::commands::{EstimateLag, EstimateTable, Lag};
 use strandline_types::Acl;
 
 use crate::calls::try_ask;

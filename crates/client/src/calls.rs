@@ -1,7 +1,7 @@
 //! Sends a call in the form that the cluster's level of the metadata demands.
 
-use strandline_node::call::old_forms::{Carrier, OldCall};
-use strandline_node::call::{Call, Refusal, form};
+use strandline_calls::old_forms::{Carrier, OldCall};
+use strandline_calls::{Call, Refusal, form};
 use strandline_wire::Api;
 use strandline_wire::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,

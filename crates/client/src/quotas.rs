@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use strandline_node::text::units::rate_bytes;
+use strandline_config::units::rate_bytes;
 use strandline_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use strandline_wire::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use strandline_node::call::commands::ListRewinds;
-use strandline_node::history_messages::{Rewinds, Rewound};
+use strandline_calls::commands::ListRewinds;
+use strandline_calls::history::{Rewinds, Rewound};
 
 use crate::calls::try_ask;
 use crate::client::Client;

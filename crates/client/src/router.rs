@@ -13,12 +13,12 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_config::HostPort;
 use strandline_env::Clock;
-use strandline_node::features::METADATA_VERSION;
-use strandline_types::TopicId;
-use strandline_wire::messages::ApiVersionsRequest;
+use strandline_types::{METADATA_VERSION, TopicId};
 use strandline_wire::messages::metadata_request::MetadataRequestTopic;
 use strandline_wire::messages::metadata_response::MetadataResponseTopic;
-use strandline_wire::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
+use strandline_wire::messages::{
+    ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
+};
 
 use crate::client::{Client, Message, RequestMode, Retry, To, string};
 use crate::error::{Error, Result, check, check_existing, check_group, only};

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strandline_config::HostPort;
-use strandline_node::addresses;
 use strandline_types::TopicId;
 
 /// Adding partitions causes no error, so only the age can reveal it.
@@ -57,7 +56,7 @@ impl Routes {
     /// Returns another broker that advertises the address of this one.
     pub(crate) fn sharing(&self, id: i32, address: &HostPort) -> Option<i32> {
         let mut all = self.brokers.iter();
-        let found = all.find(|(other, at)| **other != id && addresses::is_same(at, address));
+        let found = all.find(|(other, at)| **other != id && at.canonical() == address.canonical());
         found.map(|(other, _)| *other)
     }
 

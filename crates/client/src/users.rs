@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use strandline_node::user_messages::{
+use strandline_calls::users::{
     self, AskDetails, ChangeOptions, ChangeOutcome, CredentialDetails, EnabledLogins,
 };
 use strandline_security::salt_password;
@@ -148,7 +148,7 @@ pub async fn describe(client: &impl Client) -> Result<BTreeMap<String, Vec<Hashi
 pub async fn read(client: &impl Client) -> Result<Users> {
     let request = DescribeUserScramCredentialsRequest::default()
         .with_users(None)
-        .with_unknown_tagged_fields(user_messages::encode(&AskDetails {}));
+        .with_unknown_tagged_fields(users::encode(&AskDetails {}));
     let response = client.send(To::Controller, &request).await?;
     check(
         "the users",
@@ -160,15 +160,14 @@ pub async fn read(client: &impl Client) -> Result<Users> {
             Some(Hashing {
                 mechanism: ScramMechanism::from_id(credential.mechanism)?,
                 iterations: credential.iterations,
-                details: user_messages::decode(&credential.unknown_tagged_fields)
-                    .unwrap_or_default(),
+                details: users::decode(&credential.unknown_tagged_fields).unwrap_or_default(),
             })
         });
         (user.user.to_string(), each.collect())
     });
     Ok(Users {
         credentials: all.collect(),
-        logins: user_messages::decode(&response.unknown_tagged_fields).unwrap_or_default(),
+        logins: users::decode(&response.unknown_tagged_fields).unwrap_or_default(),
     })
 }
 
@@ -223,7 +222,7 @@ pub fn upsertion(
         .with_salted_password(salted.into());
     AlterUserScramCredentialsRequest::default()
         .with_upsertions(vec![credential])
-        .with_unknown_tagged_fields(user_messages::encode(&options))
+        .with_unknown_tagged_fields(users::encode(&options))
 }
 
 /// Returns the request that deletes a credential.
@@ -233,7 +232,7 @@ pub fn deletion(user: &str, mechanism: ScramMechanism) -> AlterUserScramCredenti
         .with_mechanism(mechanism.id());
     AlterUserScramCredentialsRequest::default()
         .with_deletions(vec![deletion])
-        .with_unknown_tagged_fields(user_messages::encode(&ChangeOptions::default()))
+        .with_unknown_tagged_fields(users::encode(&ChangeOptions::default()))
 }
 
 /// Sends an [`upsertion`] or a [`deletion`] once.
@@ -247,7 +246,7 @@ pub async fn alter(
         result.error_code,
         result.error_message.as_deref(),
     )?;
-    let outcome = user_messages::decode(&result.unknown_tagged_fields);
+    let outcome = users::decode(&result.unknown_tagged_fields);
     Ok(outcome.ok().flatten().unwrap_or_default())
 }
 

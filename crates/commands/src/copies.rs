@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, BucketError, OpenBucketError};
+use strandline_bucket::{Bucket, BucketError, OpenBucketError, bucket_options};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutError, CutStore, LivenessCheck};
 use strandline_env::Clock;
-use strandline_node::bucket_options;
-use strandline_recovery::{Catalogue, LivenessCheck, RecoveryError};
 use strandline_tiering::{
     CopyMark, OwnObjects, RECOVERY_PREFIX, TieringError, borrowers_of, cluster_ids,
 };
@@ -98,7 +97,7 @@ pub(crate) enum CopiesError {
     #[error(transparent)]
     Bucket(#[from] BucketError),
     #[error(transparent)]
-    Catalogue(#[from] RecoveryError),
+    CutStore(#[from] CutError),
     #[error("cannot tell which clusters borrow from this one, so nothing was changed")]
     Borrowers(#[source] TieringError),
     #[error("{0}: nothing was changed")]
@@ -143,8 +142,8 @@ impl Clusters {
         let mut marks = BTreeMap::new();
         let mut ids = cluster_ids(&bucket).await?;
         // The mark of an unfinished copy or deletion can be its only object.
-        let catalogues = bucket.list_children(RECOVERY_PREFIX).await?.prefixes;
-        let names = catalogues
+        let cut_stores = bucket.list_children(RECOVERY_PREFIX).await?.prefixes;
+        let names = cut_stores
             .iter()
             .filter_map(|prefix| prefix.rsplit('/').next());
         ids.extend(names.filter(|name| is_cluster_id(name)).map(str::to_owned));
@@ -152,7 +151,7 @@ impl Clusters {
             let mark = CopyMark::read(&bucket, &id).await?;
             // Some stores keep the empty directories of a deleted cluster.
             if mark.is_some()
-                || !Catalogue::new(Arc::clone(&bucket), &id)
+                || !CutStore::new(Arc::clone(&bucket), &id)
                     .numbers()
                     .await?
                     .is_empty()
@@ -164,8 +163,8 @@ impl Clusters {
         Ok(Self { bucket, marks })
     }
 
-    fn catalogue(&self, id: &str) -> Catalogue {
-        Catalogue::new(Arc::clone(&self.bucket), id)
+    fn cut_store(&self, id: &str) -> CutStore {
+        CutStore::new(Arc::clone(&self.bucket), id)
     }
 
     fn mark_of(&self, id: &str) -> Result<&CopyMark, CopiesError> {
@@ -188,7 +187,7 @@ impl Clusters {
                 CopyMark::Deleting => "copy, partly deleted".to_owned(),
                 CopyMark::Unmarked => "original".to_owned(),
             };
-            let heartbeat = self.catalogue(id).heartbeat().await?;
+            let heartbeat = self.cut_store(id).heartbeat().await?;
             let heartbeat_ms = heartbeat.map(|(_, modified_ms)| modified_ms);
             rows.push([id.clone(), role, time(heartbeat_ms)]);
         }
@@ -242,8 +241,8 @@ impl Clusters {
         if !self.mark_of(id)?.is_copy() {
             return refuse(unmarked());
         }
-        let catalogue = self.catalogue(id);
-        let check = LivenessCheck::take(&catalogue, &catalogue.discover().await?.runs).await?;
+        let cut_store = self.cut_store(id);
+        let check = LivenessCheck::take(&cut_store, &cut_store.discover().await?.runs).await?;
         if !liveness::has_stopped(&check).await? {
             return refuse(format!("copy {id} is still alive: stop all its brokers"));
         }
@@ -285,7 +284,7 @@ impl Clusters {
         // A copy that has not run yet may still be writing its chains.
         for (other, mark) in &self.marks {
             if matches!(mark, CopyMark::Copy { source: Some(source) } if source == id)
-                && self.catalogue(other).numbers().await?.is_empty()
+                && self.cut_store(other).numbers().await?.is_empty()
             {
                 borrowers.insert(other.clone());
             }

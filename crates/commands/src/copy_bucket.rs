@@ -8,10 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, BucketError, OpenBucketError};
+use strandline_bucket::{Bucket, BucketError, OpenBucketError, bucket_options};
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
-use strandline_node::{bucket_options, stop_signal};
+use strandline_env::{Clock, stop_signal};
 use strandline_tiering::{CopyError, CopyProgress};
 
 use crate::exit::print_error;

@@ -87,7 +87,7 @@ fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
 fn rebuild(args: &RebuildArgs) -> Result<ExitCode, Vec<String>> {
     let settings = load_for_bucket(&args.settings, &args.options.from)?;
     let config = settings.loaded.config;
-    if let Err(error) = strandline_node::check_directories(&config) {
+    if let Err(error) = strandline_hosting::check_directories(&config) {
         return Ok(fail(&error));
     }
     let refusal = older_cluster_refusal(&config);
@@ -103,7 +103,7 @@ fn with_directories(
     command: impl FnOnce(&BrokerConfig) -> ExitCode,
 ) -> Result<ExitCode, Vec<String>> {
     let config = &load(settings)?.loaded.config;
-    Ok(match strandline_node::check_directories(config) {
+    Ok(match strandline_hosting::check_directories(config) {
         Ok(()) => command(config),
         Err(error) => fail(&error),
     })

@@ -9,11 +9,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use parking_lot::Mutex;
+use strandline_bucket::bucket_options;
 use strandline_bucket::doctor::{Finding, Status, examine};
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
-use strandline_node::text::printable;
-use strandline_node::{bucket_options, stop_signal};
+use strandline_env::{Clock, stop_signal};
+use strandline_text::printable;
 
 use crate::exit::{EXIT_USAGE, Output, finish};
 use crate::settings::{ServerArgs, load};

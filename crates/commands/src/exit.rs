@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use strandline_node::text::printable;
+use strandline_text::printable;
 
 use crate::progress::erase_line;
 

@@ -7,11 +7,10 @@ use std::sync::Arc;
 
 use clap::Args;
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, OpenBucketError};
+use strandline_bucket::{Bucket, OpenBucketError, bucket_options};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutStore, verify_chains, verify_cuts};
 use strandline_env::Clock;
-use strandline_node::bucket_options;
-use strandline_recovery::{Catalogue, verify_catalogues, verify_chains};
 use strandline_tiering::{
     CutTopic, CutTopics, InspectError, RemoteTier, RemoteTierOptions, VerifyProgress, VerifyReport,
     describe_topic, verify_bucket,
@@ -101,8 +100,8 @@ async fn verify_all(
     progress: &VerifyProgress,
 ) -> Result<VerifyReport, InspectError> {
     let mut report = verify_bucket(bucket, orphan_before_ms, progress).await?;
-    verify_catalogues(bucket, &mut report.findings).await;
-    for cluster_id in Catalogue::clusters(bucket).await.unwrap_or_default() {
+    verify_cuts(bucket, &mut report.findings).await;
+    for cluster_id in CutStore::clusters(bucket).await.unwrap_or_default() {
         let mut options =
             RemoteTierOptions::new(Arc::clone(bucket), &cluster_id, BrokerId(0), PathBuf::new());
         options.cache_disk_bytes = Some(0);
@@ -131,9 +130,9 @@ pub(crate) fn tier(config: &BrokerConfig, options: &TierOptions) -> Result<Outpu
 /// Reads each cluster's newest cut. Without a readable one, the manifests give the names.
 async fn topics_in_cuts(bucket: &Arc<Bucket>) -> CutTopics {
     let mut cuts = CutTopics::new();
-    for cluster_id in Catalogue::clusters(bucket).await.unwrap_or_default() {
-        let catalogue = Catalogue::new(Arc::clone(bucket), &cluster_id);
-        let cut = catalogue.newest_readable().await.ok().flatten();
+    for cluster_id in CutStore::clusters(bucket).await.unwrap_or_default() {
+        let cut_store = CutStore::new(Arc::clone(bucket), &cluster_id);
+        let cut = cut_store.newest_readable().await.ok().flatten();
         let topics = cut.iter().flat_map(|cut| &cut.topics).map(|(id, topic)| {
             let name = topic.name.to_string();
             let partitions = topic.partitions.len();

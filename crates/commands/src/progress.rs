@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use strandline_env::Clock;
-pub(crate) use strandline_node::text::words::{count, time};
+pub(crate) use strandline_text::words::{count, time};
 
 /// Interval between progress lines in a file or pipe.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);

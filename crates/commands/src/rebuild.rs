@@ -1,7 +1,7 @@
 //! The `strandline rebuild` command, which fills an empty node from the bucket.
 //!
 //! **Crash safety**: a marker keeps brokers from using the node's directories until the last step.
-//! Every change to the bucket can be repeated. See `docs/formats/recovery-catalogue.md`.
+//! Every change to the bucket can be repeated. See `docs/formats/cut.md`.
 
 mod access;
 mod command;

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, bucket_options};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutError, CutStore, LivenessCheck};
 use strandline_env::Clock;
-use strandline_metadata::{OpenError, stored_cluster_id};
-use strandline_node::{bucket_options, location};
-use strandline_recovery::{Catalogue, LivenessCheck, RecoveryError};
+use strandline_metadata::{OpenError, location, stored_cluster_id};
 use strandline_types::BrokerId;
 
 use crate::exit::{Output, print_error};
@@ -72,13 +71,13 @@ async fn is_alive(config: &BrokerConfig) -> Result<bool, String> {
         bucket_options(config, &clock),
         &mut Registry::default(),
     );
-    let catalogue = Catalogue::new(bucket.map_err(|error| error.to_string())?, &id);
+    let cut_store = CutStore::new(bucket.map_err(|error| error.to_string())?, &id);
     let take = async {
-        if catalogue.heartbeat().await?.is_none() {
+        if cut_store.heartbeat().await?.is_none() {
             return Ok(None);
         }
-        Ok::<_, RecoveryError>(Some(
-            LivenessCheck::take(&catalogue, &catalogue.discover().await?.runs).await?,
+        Ok::<_, CutError>(Some(
+            LivenessCheck::take(&cut_store, &cut_store.discover().await?.runs).await?,
         ))
     };
     let taken = clock

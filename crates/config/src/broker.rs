@@ -281,13 +281,13 @@ impl BrokerConfig {
         next
     }
 
-    /// Returns how long after a cut of the recovery catalogue the next one counts as late, in ms.
+    /// Returns how long after a cut the next one counts as late, in ms.
     pub fn cut_timeout_ms(&self) -> i64 {
         let interval_ms = self.strandline.recovery_interval_ms.cast_signed();
         (2 * interval_ms).max(20_000)
     }
 
-    /// Returns the interval of the heartbeats in the bucket, in ms. They continue while the export is disabled.
+    /// Returns the interval of the heartbeats in the bucket, in ms. They continue while the cuts are disabled.
     pub fn heartbeat_interval_ms(&self) -> u64 {
         match self.strandline.recovery_interval_ms {
             0 => 30_000,

@@ -1,6 +1,7 @@
 //! Parses and validates `listeners`, `advertised.listeners` and `listener.security.protocol.map`.
 
 use std::fmt;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
 
 use strandline_types::SecurityProtocol;
@@ -9,7 +10,7 @@ use crate::broker::settings::BrokerSettings;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, conflict, quote};
 
 /// A host and a port. IPv6 addresses are stored without brackets.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostPort {
     /// Host name or address. Empty means listening on all interfaces.
     pub host: String,
@@ -28,6 +29,19 @@ impl fmt::Display for HostPort {
 }
 
 impl HostPort {
+    /// Returns one spelling for all addresses that differ only in theirs. It resolves no name.
+    #[must_use]
+    pub fn canonical(&self) -> Self {
+        let host = self.host.trim_matches(['[', ']']).trim_end_matches('.');
+        let host = match host.parse::<IpAddr>() {
+            Ok(address) => address.to_canonical().to_string(),
+            Err(_) if host.eq_ignore_ascii_case("localhost") => Ipv4Addr::LOCALHOST.to_string(),
+            Err(_) => host.to_ascii_lowercase(),
+        };
+        let port = self.port;
+        Self { host, port }
+    }
+
     /// Parses `host:port`, `[v6]:port` or `:port`.
     pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.trim().rsplit_once(':')?;
@@ -417,5 +431,19 @@ mod tests {
         ] {
             assert!(!resolve(bad, None).errors.0.is_empty(), "{bad:?}");
         }
+    }
+
+    // OC-22
+    #[test]
+    fn spellings_of_one_address_are_the_same() {
+        let same = |first, second| {
+            let [first, second] = [first, second].map(|text| HostPort::parse(text).unwrap());
+            first.canonical() == second.canonical()
+        };
+        assert!(same("Kafka.example.com.:1", "kafka.example.com:1"));
+        assert!(same("localhost:1", "127.0.0.1:1"));
+        assert!(same("[::ffff:10.0.0.1]:1", "10.0.0.1:1"));
+        assert!(same("[fd00:0::1]:1", "[FD00::1]:1"));
+        assert!(!same("kafka:1", "kafka:2") && !same("127.0.0.1:1", "127.0.0.2:1"));
     }
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use strandline_calls::Refusal;
 use strandline_config::HTTP_LISTENER;
 use strandline_env::Pool;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata};
-use strandline_node::call::Refusal;
 use strandline_reports::clients::{ClientQuery, Clients, Connections, Disconnection, Selection};
 use strandline_reports::groups::{GroupReport, Total};
 use strandline_reports::health::StoreFault;
@@ -113,7 +113,7 @@ pub trait Backend: Debug + Send + Sync {
     /// Returns the parcels that this broker has uploaded since its start.
     fn parcels(&self) -> ParcelTotals;
 
-    /// Returns the state of the recovery catalogue.
+    /// Returns the state of the cuts.
     fn recovery(&self) -> Recovery;
 
     /// Returns `true` if a share group cannot write its dead letters.
@@ -226,11 +226,11 @@ pub struct TopicCounters {
     pub records_out: u64,
 }
 
-/// What a broker knows about the recovery catalogue.
+/// What a broker knows about the cuts.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct Recovery {
     /// `None` until the broker has taken part in a cut.
     pub point_ms: Option<i64>,
-    /// The cuts that have records which later ones lack. Only the exporter counts them.
+    /// The cuts that have records which later ones lack. Only the cut coordinator counts them.
     pub kept_cuts: i64,
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_calls;
+use strandline_calls::Refusal;
 use strandline_env::Shutdown;
-use strandline_node::call::{self, Refusal};
 use strandline_reports::cost::Statement;
 use strandline_schemas::CurrentRegistry;
 use strandline_security::HttpLogin;
@@ -68,7 +69,7 @@ impl Console {
             large_bodies: Arc::new(Semaphore::new(MAX_LARGE_BODIES)),
             scans: Slots::new(max_scans),
             decoders: Arc::new(Semaphore::new(DECODERS)),
-            registry: strandline_node::schema_registry(&node.host.config, &node.host.clock),
+            registry: strandline_schemas::schema_registry(&node.host.config, &node.host.clock),
             metrics_login: HttpLogin::of(&config.strandline),
             shutdown: shutdown.clone(),
             node,
@@ -98,7 +99,7 @@ impl Console {
     /// # Errors
     /// Fails if the question is unknown, or if the answer needs an unavailable bucket.
     pub async fn answer(&self, question: &[u8]) -> Result<Bytes, Refusal> {
-        let question = serde_json::from_slice(question).map_err(call::unavailable)?;
+        let question = serde_json::from_slice(question).map_err(strandline_calls::unavailable)?;
         self.reporter
             .answer(question)
             .await

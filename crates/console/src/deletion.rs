@@ -1,9 +1,9 @@
 //! Predicts what an undelete could bring back, for the dialog and for `topics delete --dry-run`.
 
+use strandline_calls::history::{DeletionOutlook, Returning};
 use strandline_config::BrokerConfig;
-use strandline_hosting::{is_exported, topic_config};
+use strandline_hosting::{is_saved, topic_config};
 use strandline_metadata::Image;
-use strandline_node::history_messages::{DeletionOutlook, Returning};
 use strandline_types::TopicName;
 
 /// Returns what could be undone if the topic were deleted now.
@@ -16,7 +16,7 @@ pub fn outlook(image: &Image, broker: &BrokerConfig, topic: &TopicName) -> Delet
         } else {
             0
         },
-        records: match is_exported(&own, broker) {
+        records: match is_saved(&own, broker) {
             true => Returning::All,
             false if own.remote_storage_enable => Returning::Tiered,
             false => Returning::Nothing,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use strandline_calls::Refusal;
 use strandline_client::Error;
-use strandline_node::call::Refusal;
-use strandline_node::text::printable;
+use strandline_text::printable;
 use strandline_wire::ErrorCode;
 
 pub(crate) type Result<T> = std::result::Result<T, ApiError>;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_calls::{Refusal, unavailable};
 use strandline_client::{Client as _, Error, To};
-use strandline_node::call::{Refusal, unavailable};
 use strandline_reports::groups::{Evidence, GroupReport, GroupView, TransactionOwner};
 use strandline_types::{AclOperation, ProducerId, Resource};
 use strandline_wire::messages::ListTransactionsRequest;

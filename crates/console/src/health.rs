@@ -11,8 +11,8 @@ mod zones;
 
 use std::time::Duration;
 
-use strandline_node::addresses;
-use strandline_node::call::Refusal;
+use strandline_calls::Refusal;
+use strandline_metadata::addresses;
 use strandline_reports::health::{BrokerState, Check, CheckRequest, Finding, Health, Severity};
 
 use crate::console::Console;

@@ -82,11 +82,6 @@ impl Clock {
         (clock, ManualClock(manual))
     }
 
-    /// Returns `true` if a test controls this clock.
-    pub fn is_manual(&self) -> bool {
-        self.manual.is_some()
-    }
-
     /// Returns the wall time in ms since the Unix epoch, for timestamps. It may jump in either
     /// direction.
     pub fn now_ms(&self) -> i64 {
@@ -149,7 +144,7 @@ impl Clock {
         let now = self.instant();
         let since_start = now.saturating_duration_since(self.start);
         let passed_ns = since_start.as_nanos().checked_rem(interval.as_nanos());
-        let passed_ns = passed_ns.filter(|_| !self.is_manual());
+        let passed_ns = passed_ns.filter(|_| self.manual.is_none());
         let passed = Duration::from_nanos(passed_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));
         let pause = interval.saturating_sub(passed).max(interval / 2);
         now.checked_add(pause).unwrap_or_else(|| now + FAR_FUTURE)

@@ -22,7 +22,7 @@ pub struct Parallelism {
     /// Fetchers for the partitions of one leader.
     pub fetchers: usize,
     /// Partitions that a cut reads at once.
-    pub export_lanes: usize,
+    pub cut_lanes: usize,
     /// Requests that an upload backlog keeps in flight.
     pub upload_connections: usize,
 }
@@ -47,7 +47,7 @@ impl Parallelism {
             log_writers: quarter,
             // Each takes one of the leader's fetch sessions.
             fetchers: quarter.min(8),
-            export_lanes: quarter,
+            cut_lanes: quarter,
             upload_connections: (2 * processors).max(8),
         }
     }
@@ -64,7 +64,7 @@ mod tests {
         for (width, each) in [
             (parallelism.log_writers, 780),
             (parallelism.fetchers, 450),
-            (parallelism.export_lanes, 800),
+            (parallelism.cut_lanes, 800),
             (parallelism.upload_connections, 80),
         ] {
             assert!(width * each >= 3000, "{parallelism:?}");

@@ -13,21 +13,19 @@ mod full_follower;
 mod hysteresis;
 mod network;
 mod report;
-pub(crate) mod state;
 mod store;
-pub(crate) mod survey;
 
 use std::sync::Arc;
 
 use strandline_env::Shutdown;
 
 use crate::host::Host;
+pub use crate::partition::health_state::{DirVerdict, Verdict};
+pub use crate::peers::{Answer, NoAnswer, PeerBrokers, Question, SpaceRequest};
 use crate::repair::peer_requests;
 use crate::tiering::copying;
 use crate::tiering::disk_pressure::leaders;
 pub use full_follower::learn_tiered_end;
-pub use state::{DirVerdict, Verdict};
-pub use survey::{Answer, NoAnswer, PeerBrokers, Question, SpaceRequest};
 
 /// Starts watching the disks, the store and the network. `peer_brokers` reaches the other brokers.
 pub fn start(host: &Host, peer_brokers: Arc<dyn PeerBrokers>, shutdown: &Shutdown) {

@@ -12,11 +12,10 @@ mod lane;
 mod plan;
 mod ranges;
 mod reach;
-pub(crate) mod resources;
 mod search;
 mod state;
 
+pub use crate::partition::index_resources::{IndexMetrics, IndexResources};
 pub use lane::Indexes;
 pub use reach::reach;
-pub use resources::{IndexMetrics, IndexResources};
 pub use search::Search;

@@ -1,4 +1,4 @@
-//! All that the export, the tables and `topics upload` may do with a partition.
+//! All that the cuts, the tables and `topics upload` may do with a partition.
 
 use std::any::Any;
 use std::ops::Range;
@@ -8,16 +8,16 @@ use strandline_config::{TableFormat, TopicConfig};
 use strandline_env::Pool;
 use strandline_log::Log;
 use strandline_partition::tiering::Progress;
-use strandline_partition::work::{Exports, Jobs, Kind, Memory};
+use strandline_partition::work::{Jobs, Kind, Memory, Saved};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::partition::chain::Chain;
 use crate::partition::{Partition, PartitionError};
 use crate::reads::aborted::{Aborted, aborted_locally};
-use crate::repair::report;
 use crate::replication::leader::Leader;
-use crate::tiering::{demand, entry, gaps, lag, lineage, snapshot};
+use crate::suspicion;
+use crate::tier_state::{demand, entry, gaps, lag, lineage, snapshot};
 
 /// A partition during one term of this broker.
 #[derive(Debug, Clone)]
@@ -32,9 +32,12 @@ pub struct CommitHold(Arc<Partition>);
 
 /// The space in a bucket. Only a directory on the log's disk can lack space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum StoreSpace {
+pub enum StoreSpace {
+    /// The store is remote, or its disk is below the watermark.
     Enough,
+    /// The store shares a disk with the log, and that is above its watermark.
     AboveWatermark,
+    /// The store's disk is full.
     Full,
 }
 
@@ -63,33 +66,37 @@ impl LedPartition {
     }
 
     /// Returns the term's newest epoch, or `None` if the term has ended.
-    pub(crate) fn current_epoch(&self) -> Option<LeaderEpoch> {
+    pub fn current_epoch(&self) -> Option<LeaderEpoch> {
         Some(self.partition.replica().term_since(self.epoch)?.epoch())
     }
 
-    pub(crate) fn config(&self) -> Arc<TopicConfig> {
+    /// Returns the topic's settings.
+    pub fn config(&self) -> Arc<TopicConfig> {
         self.partition.config()
     }
 
-    pub(crate) fn has_ended_tiering(&self) -> bool {
+    /// Returns `true` if an operator has ended the topic's tiering.
+    pub fn has_ended_tiering(&self) -> bool {
         self.partition.has_ended_tiering()
     }
 
     /// Returns the log for reading. Once the term has ended, it may have another leader's records.
-    pub(crate) fn log(&self) -> &Arc<Log> {
+    pub fn log(&self) -> &Arc<Log> {
         &self.partition.log
     }
 
-    pub(crate) fn chain(&self) -> Chain {
+    /// Returns the handle for the partition's records in the bucket.
+    pub fn chain(&self) -> Chain {
         self.partition.chain()
     }
 
-    pub(crate) fn is_high_watermark_current(&self) -> bool {
+    /// Returns `false` while a new leader may not know all committed records as such.
+    pub fn is_high_watermark_current(&self) -> bool {
         Leader::of(&self.partition).is_high_watermark_current()
     }
 
     /// Returns the aborted transactions of both tiers that overlap stable offsets.
-    pub(crate) async fn aborted(
+    pub async fn aborted(
         &self,
         io: &Pool,
         offsets: Range<Offset>,
@@ -104,24 +111,25 @@ impl LedPartition {
     }
 
     /// Returns `true` if the log is compacted on this disk, or was and has not entered the chain yet.
-    pub(crate) fn is_compacted_locally(&self) -> bool {
+    pub fn is_compacted_locally(&self) -> bool {
         let config = self.config();
         config.cleanup_policy.compact
             && (!config.remote_storage_enable
                 || entry::whole_end(&self.partition, self.tiered_end()).is_some())
     }
 
-    pub(crate) fn untiered_bytes(&self) -> u64 {
+    /// Returns the size of the records that are not tiered yet.
+    pub fn untiered_bytes(&self) -> u64 {
         lag::untiered_bytes(&self.partition)
     }
 
     /// Returns the age of the oldest append that is not tiered.
-    pub(crate) fn untiered_age_ms(&self) -> i64 {
+    pub fn untiered_age_ms(&self) -> i64 {
         lag::tier_lag(&self.partition, self.partition.clock.now_ms()).age_ms
     }
 
     /// Returns `true` if nothing keeps tiering from uploading the records below `end`.
-    pub(crate) fn can_tier_now(&self, end: Offset) -> bool {
+    pub fn can_tier_now(&self, end: Offset) -> bool {
         let partition = &self.partition;
         partition.broker_context.pressures().may_upload
             && !demand::is_blocked(partition)
@@ -129,7 +137,7 @@ impl LedPartition {
     }
 
     /// Demands the upload of the records below `end`. It takes their whole segment if that has `roll_bytes`.
-    pub(crate) fn tier_now(&self, end: Offset, roll_bytes: u64) {
+    pub fn tier_now(&self, end: Offset, roll_bytes: u64) {
         let log = self.log();
         let has_rolled = log
             .segments()
@@ -178,7 +186,8 @@ impl LedPartition {
         demand::open_end(&self.partition)
     }
 
-    pub(crate) fn store_space(&self) -> StoreSpace {
+    /// Says whether the store has room for uploads.
+    pub fn store_space(&self) -> StoreSpace {
         let partition = &self.partition;
         let is_above = partition.broker_context.pressures().is_above_watermark;
         if snapshot::is_store_full(partition) {
@@ -197,26 +206,26 @@ impl LedPartition {
     }
 
     /// Uses the term's tiering state, unless the term has ended.
-    pub(crate) fn with_progress<T>(&self, work: impl FnOnce(&mut Progress) -> T) -> Option<T> {
+    pub fn with_progress<T>(&self, work: impl FnOnce(&mut Progress) -> T) -> Option<T> {
         self.partition.with_progress(self.epoch, work)
     }
 
-    /// Uses the state of the term's exports, unless the term has ended.
-    pub(crate) fn with_exports<T>(&self, work: impl FnOnce(&mut Exports) -> T) -> Option<T> {
+    /// Uses what the cuts have of this term, unless the term has ended.
+    pub fn with_saved<T>(&self, work: impl FnOnce(&mut Saved) -> T) -> Option<T> {
         Some(work(
-            &mut self.partition.replica().term_since(self.epoch)?.exports,
+            &mut self.partition.replica().term_since(self.epoch)?.saved,
         ))
     }
 
     /// Uses the term's background work, unless the term has ended.
-    pub(crate) fn with_jobs<T>(&self, kind: Kind, work: impl FnOnce(&mut Jobs) -> T) -> Option<T> {
+    pub fn with_jobs<T>(&self, kind: Kind, work: impl FnOnce(&mut Jobs) -> T) -> Option<T> {
         let mut replica = self.partition.replica();
         replica.term_since(self.epoch)?;
         replica.jobs(kind).map(work)
     }
 
     /// Returns the data that a kind of work keeps in the term. Creates it if there is none.
-    pub(crate) fn memory<T: Any + Send + Sync>(
+    pub fn memory<T: Any + Send + Sync>(
         &self,
         kind: Kind,
         create: impl FnOnce() -> Option<T>,
@@ -235,18 +244,18 @@ impl LedPartition {
     }
 
     /// Asks for the next step of the partition's table.
-    pub(crate) fn wake_table(&self) {
+    pub fn wake_table(&self) {
         self.partition.ask_for(Kind::Table);
     }
 
     /// Returns `true` if another cluster writes to the chain.
-    pub(crate) fn is_contested(&self) -> bool {
+    pub fn is_contested(&self) -> bool {
         self.with_progress(|progress| progress.is_contested) == Some(true)
     }
 
     /// Fails if the chain does not belong to this log, or has lost manifests that a commit would
     /// replace.
-    pub(crate) async fn check_chain(&self, remote: &RemotePartition) -> Result<(), TieringError> {
+    pub async fn check_chain(&self, remote: &RemotePartition) -> Result<(), TieringError> {
         lineage::check(&self.partition, remote, self.epoch)?;
         gaps::find(&self.partition, remote, self.epoch)
             .await
@@ -260,13 +269,13 @@ impl LedPartition {
     }
 
     /// Tells tiering which stable offsets the newest cut has.
-    pub(crate) fn set_cut(&self, offsets: Range<Offset>) {
+    pub fn set_cut(&self, offsets: Range<Offset>) {
         self.with_progress(|progress| progress.in_cut = offsets);
     }
 
     /// Asks for the repair of damaged batches.
-    pub(crate) fn report_damage(&self, offsets: Range<Offset>) {
-        report::suspect_offsets(&self.partition, offsets);
+    pub fn report_damage(&self, offsets: Range<Offset>) {
+        suspicion::suspect_offsets(&self.partition, offsets);
     }
 }
 

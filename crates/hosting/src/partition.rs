@@ -14,6 +14,8 @@ pub(crate) mod client_load;
 pub(crate) mod copies;
 mod error;
 mod fenced_log;
+pub(crate) mod health_state;
+pub(crate) mod index_resources;
 mod late_records;
 pub(crate) mod produce_throttle;
 pub(crate) mod settings;
@@ -307,7 +309,7 @@ impl Partition {
     }
 
     /// Returns `None` unless the role's last job of this kind has failed.
-    pub(crate) fn failure(&self, kind: Kind) -> Option<Failure> {
+    pub fn failure(&self, kind: Kind) -> Option<Failure> {
         self.with_jobs(kind, |jobs| jobs.failure(kind))?
     }
 
@@ -533,8 +535,13 @@ impl Partition {
     pub(crate) fn raise_high_watermark(&self, replica: &Replica) -> bool {
         let written = self.log.written_end_offset();
         let current = self.log.high_watermark();
-        let end = self.with_context(|context| replica.high_watermark(written, current, context));
-        end > current && self.log.set_high_watermark(end) > current
+        match self.with_context(|context| replica.high_watermark(written, current, context)) {
+            Ok(end) => end > current && self.log.set_high_watermark(end) > current,
+            Err(violation) => {
+                self.log.halt(&violation.0);
+                false
+            }
+        }
     }
 
     pub(crate) fn with_context<T>(&self, decide: impl FnOnce(&LeaderContext<'_>) -> T) -> T {

@@ -28,8 +28,8 @@ use crate::partition::chain::Chain;
 use crate::partition::settings::TopicSettings;
 use crate::partition::{Partition, PartitionError};
 use crate::replication::throttles::Throttles;
-use crate::restore::unanswered::UnansweredRewinds;
-use crate::restore::waiting::Obstacles;
+use crate::restore_state::unanswered::UnansweredRewinds;
+use crate::restore_state::waiting::Obstacles;
 
 /// A topic's partitions on this broker.
 #[derive(Debug, Clone)]

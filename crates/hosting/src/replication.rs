@@ -3,7 +3,6 @@
 pub mod damage;
 pub(crate) mod divergence;
 pub(crate) mod follower;
-pub mod isr;
 pub(crate) mod leader;
 mod set_aside;
 pub(crate) mod throttles;

@@ -2,19 +2,14 @@
 //! Rules: H-3, H-9, H-10, S-31.
 //!
 //! The [`task`] takes the partitions that the replica manager has queued. A restore first compares
-//! the log with the manifest chain, and then with the newest cut of the recovery catalogue. A log
+//! the log with the manifest chain, and then with the newest cut. A log
 //! that may still lack records then rewinds.
 
 pub(crate) mod chain_log;
-pub mod coordinators;
 mod cut_log;
-pub(crate) mod error;
 mod late_answers;
-pub(crate) mod newest_cut;
 pub(crate) mod open_transactions;
 mod partition;
 pub(crate) mod producers;
 pub(crate) mod rewind;
 pub mod task;
-pub(crate) mod unanswered;
-pub(crate) mod waiting;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use strandline_calls::Refusal;
 use strandline_hosting::Host;
 use strandline_metadata::Metadata;
-use strandline_node::call::Refusal;
 use strandline_types::{Acl, BrokerId, LeaderEpoch, Offset, ProducerId, TopicId};
 
 /// The broker that runs an importer. Cheap to clone.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
 use futures::future::BoxFuture;
+use strandline_calls::import::{Command, Report};
+use strandline_calls::{Refusal, unavailable};
 use strandline_env::Shutdown;
 use strandline_metadata::ImportRecord;
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::TopicId;
 

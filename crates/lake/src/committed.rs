@@ -1,12 +1,11 @@
 //! Turns tiered batches into the records that a `read_committed` consumer sees. Rules: F-31, F-33.
 
 use std::collections::{HashSet, VecDeque};
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 
 use bytes::Bytes;
 use strandline_records::{
-    Batch, BatchError, BatchHeader, EndTransactionMarker, MIN_HEADER_LIMIT, Record, Records,
-    records, walk,
+    Batch, BatchError, BatchHeader, EndTransactionMarker, Record, Records, bounded_records,
 };
 use strandline_tiering::RemotePartition;
 use strandline_types::{Offset, ProducerId};
@@ -15,11 +14,6 @@ use crate::columns::rows::Row;
 use crate::error::LakeError;
 
 const READ_BYTES: usize = 4 << 20;
-/// A batch that is larger after decompression is skipped.
-const MAX_BATCH_BYTES: usize = 256 << 20;
-/// A batch up to this size cannot have too many headers, because each takes two bytes.
-const HARMLESS_BYTES: usize = 2 * MIN_HEADER_LIMIT;
-
 /// An aborted transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aborted {
@@ -207,22 +201,4 @@ fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) -> Vec<Range
         false
     });
     dropped
-}
-
-/// Returns the records, or `None` if the batch is malformed or would need too much memory.
-pub fn bounded_records(batch: &Batch) -> Option<Records> {
-    if batch.size_in_bytes() <= HARMLESS_BYTES
-        && let Ok(records) = records(batch, HARMLESS_BYTES)
-    {
-        return Some(records);
-    }
-    let mut most_headers = 0;
-    let walked = walk(batch, MAX_BATCH_BYTES, |head| {
-        most_headers = head.header_count.max(most_headers);
-        ControlFlow::Continue(())
-    });
-    walked
-        .ok()
-        .filter(|()| most_headers as usize <= MIN_HEADER_LIMIT)?;
-    records(batch, MAX_BATCH_BYTES).ok()
 }

@@ -29,7 +29,7 @@ pub mod testing;
 mod topic_table;
 
 pub use columns::record::{Decoding, ValueFormat};
-pub use committed::{Aborted, Transactions, bounded_records};
+pub use committed::{Aborted, Transactions};
 pub use cost::monthly_requests;
 pub use current_state::{Dialect, Origin, Query, current_state};
 pub use error::LakeError;

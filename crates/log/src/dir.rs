@@ -68,6 +68,8 @@ pub(crate) struct DirShared {
     pub(crate) operations: DiskOperations,
     /// Bytes appended and not yet written.
     pub(crate) backlog_bytes: AtomicUsize,
+    /// The number of logs that have broken an invariant.
+    pub(crate) halted_logs: AtomicUsize,
     /// The file system supports preallocation.
     pub(crate) can_preallocate: AtomicBool,
     pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<dyn DirLog>>>,
@@ -109,6 +111,7 @@ impl DirShared {
             reserve,
             operations: DiskOperations::default(),
             backlog_bytes: AtomicUsize::new(0),
+            halted_logs: AtomicUsize::new(0),
             can_preallocate: AtomicBool::new(true),
             logs: RwLock::default(),
             unloaded: Mutex::default(),

@@ -97,7 +97,7 @@ fn version_of(log: &Log) -> Result<LogVersion, LogError> {
     log.local.check_open(&state)?;
     Ok(LogVersion {
         generation: log.local.files.generation(),
-        swaps: state.cleaning.swaps,
+        swaps: state.cleaning().swaps,
     })
 }
 

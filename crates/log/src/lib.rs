@@ -1,9 +1,8 @@
 //! The local (hot) log of each partition, stored in Kafka's file formats.
 //!
-//! A [`LogDir`] is one log directory with a writer thread and a background thread. A [`Log`] is one
-//! partition. An append gets its offsets under the log's lock and enters the in-memory tail
-//! immediately. The writer thread writes batches in groups and then notifies the log's owner. Reads
-//! return whole batches, from memory or as file ranges.
+//! A [`LogDir`] is one log directory with its threads, and a [`Log`] is one partition. An append gets its offsets
+//! under the log's lock, and enters the in-memory tail at once. A writer thread writes batches in groups, and then
+//! notifies the log's owner. Reads return whole batches, from memory or as file ranges.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
@@ -26,6 +25,7 @@ mod fetch;
 mod files;
 mod folder_names;
 mod index;
+mod invariants;
 mod janitor;
 mod last_run;
 mod leader_epochs;

@@ -25,7 +25,7 @@ use crate::dir_log::DirLog;
 use crate::error::LogError;
 use crate::log_parts::LogParts;
 use crate::offsets::Offsets;
-use crate::pending_writes::{PendingWrites, RollItem, WriteItem};
+use crate::pending_writes::{RollItem, WriteItem};
 use crate::replay::Extent;
 use crate::roll::jitter;
 use crate::segment::{Segment, SegmentFile, SegmentId};
@@ -33,11 +33,9 @@ use crate::swap_steps::SWAP;
 use crate::tail::Tail;
 use crate::writers::short_turn;
 use crate::{producer_snapshot, sys};
-use epoch_cache::EpochCache;
 use files::{LogFiles, next_number};
-pub(crate) use producer_history::{ProducerHistory, StateCopy};
-use state::Cleaning;
-pub(crate) use state::{LogState, Status};
+pub(crate) use producer_history::StateCopy;
+pub(crate) use state::{Loaded, LogState, Status};
 
 /// The segments, offsets and pending writes of one partition.
 pub(crate) struct LocalLog {
@@ -63,27 +61,13 @@ impl LocalLog {
         let mut producers = parts.producers;
         let mut offsets = parts.offsets;
         offsets.last_stable = producers.last_stable_offset(offsets.high_watermark);
-        let state = LogState {
-            config: parts.config,
-            writer_base: parts.segments.active().base_offset,
+        let loaded = Loaded {
             segments: parts.segments,
-            queue: PendingWrites::default(),
-            status: Status::Open,
             producers,
-            producer_history: ProducerHistory::default(),
-            epochs: EpochCache::new(parts.epochs),
-            unwritten_aborts: Vec::new(),
-            waiters: 0,
-            folder_users: 0,
-            is_moving: false,
-            deleting: Vec::new(),
-            transactions_end: None,
-            is_changed: parts.is_changed,
-            cleaning: Cleaning {
-                cleaned_to: parts.cleaned_to,
-                ..Cleaning::default()
-            },
+            epochs: parts.epochs,
+            cleaned_to: parts.cleaned_to,
         };
+        let state = LogState::new(parts.config, loaded, parts.is_changed);
         let tail = Arc::new(Tail::default());
         tail.set_written_end(offsets.written_end, &dir.tail);
         Self {
@@ -111,7 +95,7 @@ impl LocalLog {
     }
 
     pub(crate) fn config(&self) -> LogConfig {
-        self.lock_state().config.clone()
+        self.lock_state().config().clone()
     }
 
     pub(crate) fn lock_state(&self) -> MutexGuard<'_, LogState> {
@@ -129,7 +113,7 @@ impl LocalLog {
         self.segments_lock.try_lock()
     }
 
-    /// Fails if the log is offline, closed, deleted or being truncated.
+    /// Fails if the log is offline, halted, closed, deleted or being truncated.
     pub(crate) fn check_open(&self, state: &LogState) -> Result<(), LogError> {
         self.check_open_in(&self.dir(), state)
     }
@@ -137,16 +121,32 @@ impl LocalLog {
     /// Like [`LocalLog::check_open`], for a caller that has loaded the directory.
     pub(crate) fn check_open_in(&self, dir: &DirShared, state: &LogState) -> Result<(), LogError> {
         dir.check_online()?;
-        match state.status {
+        match state.status() {
             Status::Open => Ok(()),
-            Status::Truncating | Status::Closed => Err(LogError::Closed),
+            Status::Truncating | Status::Halted | Status::Closed => Err(LogError::Closed),
             Status::Deleted => Err(LogError::Deleted(self.partition.clone())),
         }
     }
 
+    /// Stops all work on this log, and returns the error for the caller. The other logs continue.
+    #[cold]
+    pub(crate) fn halt(&self, state: &mut LogState, why: &dyn fmt::Display) -> LogError {
+        if matches!(state.status(), Status::Open | Status::Truncating) {
+            tracing::error!(
+                partition = %self.partition, work = "replica", %why,
+                "refused a change that breaks an invariant: this replica is offline until the broker restarts. \
+                 See docs/operations/alerts.md#strandlineworkhalted"
+            );
+            self.dir().halted_logs.fetch_add(1, Ordering::Relaxed);
+        }
+        state.set_status(Status::Halted);
+        self.wake_waiters(state);
+        LogError::Closed
+    }
+
     /// Returns true if the log was deleted or set aside.
     pub(crate) fn is_deleted(&self) -> bool {
-        self.lock_state().status == Status::Deleted
+        self.lock_state().status() == Status::Deleted
     }
 
     /// Waits until `done`, or until the directory is offline. The writer must be running.
@@ -155,7 +155,7 @@ impl LocalLog {
         state: &mut MutexGuard<'_, LogState>,
         done: impl Fn(&LogState) -> bool,
     ) -> Result<(), LogError> {
-        state.waiters += 1;
+        state.users_mut().waiters += 1;
         let result = loop {
             if done(state) {
                 break Ok(());
@@ -165,12 +165,12 @@ impl LocalLog {
             }
             strandline_env::wait_for_worker(&self.progress, state);
         };
-        state.waiters -= 1;
+        state.users_mut().waiters -= 1;
         result
     }
 
     pub(crate) fn wake_waiters(&self, state: &LogState) {
-        if state.waiters > 0 {
+        if state.has_waiters() {
             self.progress.notify_all();
         }
     }
@@ -181,8 +181,8 @@ impl LocalLog {
         self.check_open(&state)?;
         let end = self.offsets.log_end();
         self.wait_until(&mut state, |s| {
-            s.status != Status::Open
-                || s.queue.is_waiting_for_space
+            s.status() != Status::Open
+                || s.queue().is_waiting_for_space
                 || self.offsets.written_end() >= end
         })?;
         self.check_open(&state)?;
@@ -215,33 +215,35 @@ impl LocalLog {
     /// Asks for a point that replaces a voided one.
     pub(crate) fn renew_resume_point(&self, state: &LogState) {
         self.new_bytes.store(0, Ordering::Release);
-        self.note_written(&self.dir(), state.segments.active().size);
+        self.note_written(&self.dir(), state.segments().active().size);
     }
 
     /// Queues an item for the writer.
     pub(crate) fn push_item(&self, state: &mut LogState, item: WriteItem) {
-        state.queue.items.push(item);
-        if !state.queue.is_scheduled
+        state.queue_mut().items.push(item);
+        if !state.queue().is_scheduled
             && let Some(owner) = self.owner.upgrade()
         {
-            state.queue.is_scheduled = true;
-            short_turn::schedule(&self.dir(), owner, &state.queue);
+            state.queue_mut().is_scheduled = true;
+            short_turn::schedule(&self.dir(), owner, state.queue());
         }
     }
 
     /// Queues the leader epoch checkpoint for the writer.
     pub(crate) fn push_epochs(&self, state: &mut LogState) {
-        let text = state.epochs.take_checkpoint();
+        let text = state.epochs_mut().take_checkpoint();
         self.push_item(state, WriteItem::Epochs(text));
     }
 
     /// Seals the active segment and starts a new one at `base`.
     pub(crate) fn roll(&self, state: &mut LogState, base: Offset, now_ms: i64) {
-        state.is_changed = true;
-        state.segments.active_mut().index_max_timestamp();
-        let jitter_ms = jitter(state.config.segment_jitter_ms);
-        state.segments.roll(Segment::new(base, now_ms, jitter_ms));
-        let producer_snapshot = producer_snapshot::encode(&state.producers);
+        let jitter_ms = jitter(state.config().segment_jitter_ms);
+        let next = Segment::new(base, now_ms, jitter_ms);
+        if let Err(violation) = state.roll(next, self.offsets.log_end()) {
+            self.halt(state, &violation);
+            return;
+        }
+        let producer_snapshot = producer_snapshot::encode(state.producers());
         self.push_item(
             state,
             WriteItem::Roll(Box::new(RollItem {
@@ -253,7 +255,7 @@ impl LocalLog {
 
     /// Returns `true` if it rolled.
     pub(crate) fn roll_if_not_empty(&self, state: &mut LogState, now_ms: i64) -> bool {
-        let due = state.segments.active().size > 0;
+        let due = state.segments().active().size > 0;
         if due {
             self.roll(state, self.offsets.log_end(), now_ms);
         }
@@ -263,14 +265,14 @@ impl LocalLog {
     /// Keeps a deletion or a move from renaming the directory. Fails if the log is not open, for example during or after deletion.
     pub(crate) fn use_folder(&self) -> Result<FolderGuard<'_>, LogError> {
         let mut state = self.lock_state();
-        self.wait_until(&mut state, |s| !s.is_moving)?;
+        self.wait_until(&mut state, |s| !s.is_moving())?;
         self.check_open(&state)?;
         Ok(self.use_folder_locked(&mut state))
     }
 
     /// Like [`LocalLog::use_folder`], for an open log. Release the lock before dropping the guard.
     pub(crate) fn use_folder_locked(&self, state: &mut LogState) -> FolderGuard<'_> {
-        state.folder_users += 1;
+        state.users_mut().of_folder += 1;
         FolderGuard {
             log: self,
             path: self.folder(),
@@ -328,22 +330,22 @@ impl LocalLog {
 
     fn has_swap_suffix(&self, segment: SegmentId) -> bool {
         let mut state = self.lock_state();
-        let found = state.segments.at_mut(segment.base_offset);
+        let found = state.segment_mut(segment.base_offset);
         found.is_some_and(|s| s.id() == segment && s.has_swap_suffix)
     }
 
     /// Returns true if the cleaner has replaced this segment.
     pub(crate) fn is_replaced(&self, segment: SegmentId) -> bool {
         let state = self.lock_state();
-        let found = state.segments.floor(segment.base_offset);
-        state.status == Status::Open && found.is_some_and(|(s, _)| s.id() != segment)
+        let found = state.segments().floor(segment.base_offset);
+        state.status() == Status::Open && found.is_some_and(|(s, _)| s.id() != segment)
     }
 
     /// Returns the extent of each segment.
     pub(crate) fn extents(&self) -> Vec<Extent> {
         let state = self.lock_state();
         state
-            .segments
+            .segments()
             .with_ends(self.offsets.log_end())
             .map(|(segment, end)| Extent::of(segment, end))
             .collect()
@@ -353,7 +355,7 @@ impl LocalLog {
     pub(crate) fn written_extents(&self) -> Vec<(SegmentId, Extent)> {
         let state = self.lock_state();
         let end = self.offsets.written_end();
-        let all = state.segments.with_ends(end);
+        let all = state.segments().with_ends(end);
         all.map(|(segment, next)| (segment.id(), Extent::of(segment, next.min(end))))
             .collect()
     }
@@ -397,7 +399,7 @@ impl FolderGuard<'_> {
 impl Drop for FolderGuard<'_> {
     fn drop(&mut self) {
         let mut state = self.log.lock_state();
-        state.folder_users -= 1;
+        state.users_mut().of_folder -= 1;
         self.log.wake_waiters(&state);
     }
 }

@@ -208,9 +208,11 @@ impl Log {
         }
         let mut state = self.local.lock_state();
         let target = offset.min(self.local.offsets.log_end());
-        if target > self.local.offsets.high_watermark() {
-            let last_stable = state.producers.last_stable_offset(target);
-            self.local.offsets.committed(target, last_stable);
+        if target > self.local.offsets.high_watermark() && state.status() != Status::Halted {
+            let last_stable = state.producers_mut().last_stable_offset(target);
+            if let Err(violation) = self.local.offsets.committed(target, last_stable) {
+                self.local.halt(&mut state, &violation);
+            }
             self.local.dir().note_change();
         }
         self.local.offsets.high_watermark()
@@ -230,7 +232,7 @@ impl Log {
                 self.start
                     .start_tiered_at(self.start.stored_offset(), &config);
             }
-            state.config = config;
+            state.set_config(config);
             self.local.dir().note_change(); // the settings decide whether the log start is checkpointed
         }
         if self.local.offsets.recovery_point() < self.local.offsets.written_end() {
@@ -240,7 +242,12 @@ impl Log {
 
     /// Returns true if the log is not open or its directory has failed.
     pub fn is_offline(&self) -> bool {
-        self.local.dir().fault().is_some() || self.local.lock_state().status != Status::Open
+        self.local.dir().fault().is_some() || self.local.lock_state().status() != Status::Open
+    }
+
+    /// Takes the log offline until the next start, because its user has found a broken invariant. Its files stay.
+    pub fn halt(&self, why: &dyn std::fmt::Display) {
+        self.local.halt(&mut self.local.lock_state(), why);
     }
 
     /// Returns true if the log was deleted or set aside.
@@ -349,7 +356,7 @@ impl DirLog for Log {
             recovery_point: self.recovery_point(),
             high_watermark: self.offsets().high_watermark,
             log_start: self.start.checkpoint_entry(&state),
-            cleaned_to: state.cleaning.cleaned_to,
+            cleaned_to: state.cleaning().cleaned_to,
         }
     }
 

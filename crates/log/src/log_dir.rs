@@ -233,6 +233,13 @@ impl LogDir {
         self.shared.fault().is_some()
     }
 
+    /// Returns the number of logs that are offline because they have broken an invariant.
+    pub fn halted_logs(&self) -> usize {
+        self.shared
+            .halted_logs
+            .load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Returns the error that took the directory offline.
     pub fn fault(&self) -> Option<StorageFault> {
         self.shared.fault().cloned()
@@ -400,7 +407,8 @@ impl LogDir {
         let mut summary = StopSummary::default();
         for log in self.logs() {
             let partition = log.partition().clone();
-            let segments = &log.local.lock_state().segments;
+            let state = log.local.lock_state();
+            let segments = state.segments();
             summary.add(partition, &log.folder(), segments, log.log_end_offset());
         }
         if let Err(error) = summary.write(self.path()) {

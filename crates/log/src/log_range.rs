@@ -51,13 +51,13 @@ impl LogRange {
         let base_offset = first.map_or(from, |batch| batch.header.base_offset.min(from));
         let (ends_segment, epochs, lateness) = {
             let state = log.local.lock_state();
-            let next = state.segments.floor(next_offset);
+            let next = state.segments().floor(next_offset);
             let is_border = next.is_some_and(|(segment, _)| segment.base_offset == next_offset);
             // A segment's files are complete once the writer has moved to the next segment.
             (
-                is_border && state.writer_base >= next_offset,
-                state.epochs.history.clone(),
-                (state.segments.floor(base_offset)).map(|(segment, _)| segment.lateness.clone()),
+                is_border && state.writer_base() >= next_offset,
+                state.epochs().history.clone(),
+                (state.segments().floor(base_offset)).map(|(segment, _)| segment.lateness.clone()),
             )
         };
         let leader_epochs = epochs.between(base_offset, next_offset);

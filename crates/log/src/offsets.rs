@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use strandline_types::Offset;
 
 use crate::error::LogError;
+use crate::invariants::{self, Violation};
 
 /// A consistent view of a log's offsets:
 /// `log_start <= local_log_start`, `log_start <= last_stable <= high_watermark <= log_end`,
@@ -119,7 +120,6 @@ impl Offsets {
 
     /// Advances the written end offset. Returns false if it did not change.
     pub(crate) fn written(&self, end: Offset) -> bool {
-        debug_assert!(end <= self.log_end(), "written beyond the end of the log");
         let is_new = end > self.written_end();
         if is_new {
             raise(&self.written_end, end);
@@ -128,10 +128,15 @@ impl Offsets {
     }
 
     /// Advances the high watermark and sets the last stable offset.
-    pub(crate) fn committed(&self, high_watermark: Offset, last_stable: Offset) {
-        debug_assert!(last_stable <= high_watermark && high_watermark <= self.log_end());
+    pub(crate) fn committed(
+        &self,
+        high_watermark: Offset,
+        last_stable: Offset,
+    ) -> Result<(), Violation> {
+        invariants::check_last_stable(get(&self.last_stable), last_stable, high_watermark)?;
         raise(&self.high_watermark, high_watermark);
         set(&self.last_stable, last_stable);
+        Ok(())
     }
 
     /// Sets the recovery point.

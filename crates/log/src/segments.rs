@@ -121,17 +121,15 @@ impl Segments {
         self.range_of(ids).is_some()
     }
 
-    /// Replaces consecutive sealed segments with `new`. Returns false and does nothing if one of
-    /// them was already removed or replaced.
-    pub(crate) fn replace(&mut self, old: &[SegmentId], new: Segment) -> bool {
+    /// Replaces consecutive sealed segments with `new`, unless one of them was already removed or replaced.
+    pub(crate) fn replace(&mut self, old: &[SegmentId], new: Segment) {
         let Some(range) = self.range_of(old) else {
-            return false;
+            return;
         };
         if let Some(first) = self.sealed.get_mut(range.start) {
             *first = new;
         }
         self.sealed.drain(range.start + 1..range.end);
-        true
     }
 
     /// Removes and returns the first `count` segments, but never the active one.

@@ -23,5 +23,5 @@ pub use grace::{GraceExceptions, Lowering};
 pub use members::{Assignment, Members};
 pub use periodic::{Now, Periodic};
 pub use role::{Ended, Following, Replica, Role, StopReason, Term};
-pub use storage::{ChainHandle, ReplicaLog};
+pub use storage::{ChainHandle, ReplicaLog, Violation};
 pub use waiters::{Goal, Waiters};

@@ -18,10 +18,10 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::damage::Damage;
 use crate::members::{Assignment, Members};
-use crate::storage::{ChainHandle, ReplicaLog};
+use crate::storage::{ChainHandle, ReplicaLog, Violation};
 use crate::tiering::Progress;
 use crate::waiters::Waiters;
-use crate::work::{Exports, Jobs, Kind};
+use crate::work::{Jobs, Kind, Saved};
 
 /// What this broker does for a partition. `W` is a waiting request.
 #[derive(Debug)]
@@ -45,8 +45,8 @@ pub struct Term<W> {
     pub waiters: Waiters<W>,
     /// The state of the tiering work.
     pub tiering: Progress,
-    /// The state of the exports.
-    pub exports: Exports,
+    /// What the cuts have of this term.
+    pub saved: Saved,
     jobs: Jobs,
 }
 
@@ -140,7 +140,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
             trickle_ms: i64::MIN,
         };
         this.begin_role(assignment, log, now_ms);
-        this.assert_invariants();
+        this.halt_if_inconsistent(log);
         this
     }
 
@@ -181,7 +181,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
                 Some(ended)
             }
         };
-        self.assert_invariants();
+        self.halt_if_inconsistent(log);
         ended
     }
 
@@ -189,15 +189,14 @@ impl<W, C: ChainHandle> Replica<W, C> {
     pub fn stop(&mut self, reason: StopReason, log: &mut impl ReplicaLog) -> Ended<W> {
         let ended = self.end_role(reason, log);
         self.chain = self.chain.fresh();
-        self.assert_invariants();
+        self.halt_if_inconsistent(log);
         ended
     }
 
     fn begin_role(&mut self, assignment: Assignment, log: &mut impl ReplicaLog, now_ms: i64) {
-        assert!(
-            matches!(self.role, Role::Stopped(_)),
-            "the last role has not ended"
-        );
+        if !matches!(self.role, Role::Stopped(_)) {
+            log.halt(Violation("a role ends before the next one begins"));
+        }
         let me = self.members.me;
         let epoch = assignment.leader_epoch;
         let leader = assignment.state.leader;
@@ -209,7 +208,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
                 isr: begin_epoch(me, assignment, &self.chain, log, now_ms),
                 waiters: Waiters::new(),
                 tiering: Progress::default(),
-                exports: Exports::default(),
+                saved: Saved::default(),
                 jobs: Jobs::default(),
             }))
         } else {
@@ -245,31 +244,44 @@ impl<W, C: ChainHandle> Replica<W, C> {
         }
     }
 
-    /// Panics if the state contradicts itself. No input can cause that.
-    pub fn assert_invariants(&self) {
+    fn halt_if_inconsistent(&self, log: &mut impl ReplicaLog) {
+        if let Err(violation) = self.check_invariants() {
+            log.halt(violation);
+        }
+    }
+
+    /// Fails if the state contradicts itself. No input can cause that.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
         let epoch = self.term().map(Term::epoch).filter(|epoch| *epoch >= 0);
-        assert_eq!(
-            self.chain.write_epoch(),
-            epoch,
-            "only the current term may write to the bucket"
-        );
-        assert!(self.damage.exists() || !self.damage.blocks_truncation);
+        require(
+            self.chain.write_epoch() == epoch,
+            "only the current term may write to the bucket",
+        )?;
+        require(
+            self.damage.exists() || !self.damage.blocks_truncation,
+            "only damage may block a truncation",
+        )?;
         match &self.role {
-            Role::Leader(term) => {
-                assert!(term.first_epoch <= term.epoch);
-                assert_eq!(term.epoch, self.last_led_epoch);
-            }
+            Role::Leader(term) => require(
+                term.first_epoch <= term.epoch && term.epoch == self.last_led_epoch,
+                "a term's leader epoch only grows",
+            ),
             Role::Follower(following) => {
-                assert!(
+                require(
                     !following.waiters.awaits_commit(),
-                    "a follower acknowledges nothing"
-                );
+                    "a follower acknowledges nothing",
+                )?;
                 match following.leader {
-                    Some((leader, _)) => assert_ne!(leader, self.members.me),
-                    None => assert!(!following.is_confirmed && following.tiered_end == 0),
+                    Some((leader, _)) => {
+                        require(leader != self.members.me, "a broker does not follow itself")
+                    }
+                    None => require(
+                        !following.is_confirmed && following.tiered_end == 0,
+                        "a follower without a leader has no reports of one",
+                    ),
                 }
             }
-            Role::Stopped(_) => {}
+            Role::Stopped(_) => Ok(()),
         }
     }
 
@@ -370,18 +382,18 @@ impl<W, C: ChainHandle> Replica<W, C> {
         written_end: Offset,
         current: Offset,
         context: &LeaderContext<'_>,
-    ) -> Offset {
+    ) -> Result<Offset, Violation> {
         let next = match self.term().filter(|_| self.commit_holds == 0) {
             None => current,
             Some(_) if !self.members.is_replicated() => written_end.max(current),
             Some(term) => term.isr.high_watermark(written_end, current, context),
         };
-        assert!(next >= current, "the high watermark decreases");
-        assert!(
+        require(next >= current, "the high watermark never decreases")?;
+        require(
             next == current || next <= written_end,
-            "unwritten records are committed"
-        );
-        next
+            "only written records are committed",
+        )?;
+        Ok(next)
     }
 
     /// Returns `true` if this replica can be elected, or may be about to join the ISR.
@@ -443,6 +455,10 @@ impl<W> Term<W> {
     pub fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
+}
+
+fn require(holds: bool, rule: &'static str) -> Result<(), Violation> {
+    holds.then_some(()).ok_or(Violation(rule))
 }
 
 /// Fences this broker's earlier epochs in the log and in the bucket, and returns the new ISR state.

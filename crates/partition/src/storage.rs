@@ -2,6 +2,10 @@
 
 use strandline_types::{LeaderEpoch, Offset};
 
+/// The invariant of the roles that a replica has broken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Violation(pub &'static str);
+
 /// A replica's local log.
 pub trait ReplicaLog {
     /// Returns the offset of the next record.
@@ -12,6 +16,8 @@ pub trait ReplicaLog {
     fn reject_appends(&mut self, epoch: LeaderEpoch);
     /// Forgets the last epochs if they have no records.
     fn forget_empty_epochs(&mut self);
+    /// Stops all reads and writes, so that another replica takes over.
+    fn halt(&mut self, violation: Violation);
 }
 
 /// A handle for the partition's manifest chain in the bucket. It caches the newest manifest.

@@ -5,14 +5,14 @@
 //!
 //! All `now_ms` parameters are monotonic times.
 
-mod export;
+mod cuts;
 mod jobs;
 mod kind;
 mod lane;
 mod pressures;
 mod uploads;
 
-pub use export::{CutWait, Exports, busy_bytes};
+pub use cuts::{CutWait, Saved, busy_bytes};
 pub use jobs::{Failure, Jobs, Memory};
 pub use kind::{Key, Kind};
 pub use lane::{Lane, Need, Outcome, Room, scan_pause};

@@ -6,6 +6,7 @@
 
 mod aborted;
 mod batch;
+mod bounded;
 mod builder;
 mod checksum;
 mod codec;
@@ -25,6 +26,7 @@ mod walk;
 
 pub use aborted::AbortedBatches;
 pub use batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
+pub use bounded::bounded_records;
 pub use builder::BatchBuilder;
 pub use checksum::crc32c_append;
 pub use codec::Compression;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_bucket::BucketError;
-use strandline_recovery::RecoveryError;
+use strandline_cut::CutError;
 use strandline_tiering::TieringError;
 use strandline_types::Offset;
 
@@ -27,9 +27,9 @@ pub enum ReplayError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The catalogue cannot be read.
+    /// The cuts cannot be read.
     #[error("cannot read the bucket: {0}")]
-    Catalogue(#[from] RecoveryError),
+    CutStore(#[from] CutError),
     /// A manifest cannot be read.
     #[error("cannot read the bucket: {0}")]
     Chain(#[from] TieringError),
@@ -45,29 +45,29 @@ impl ReplayError {
     /// Returns `true` if the store is unavailable, and a retry may succeed.
     pub fn is_retriable(&self) -> bool {
         match self {
-            Self::Catalogue(RecoveryError::Bucket(error)) => error.is_retriable(),
+            Self::CutStore(CutError::Bucket(error)) => error.is_retriable(),
             Self::Chain(error) => error.is_retriable(),
             _ => false,
         }
     }
 
-    /// Returns `true` if the credentials do not allow a request for the catalogue.
+    /// Returns `true` if the credentials do not allow a request for the cuts.
     pub(crate) fn is_denied(&self) -> bool {
-        matches!(self, Self::Catalogue(RecoveryError::Bucket(error)) if error.is_denied())
+        matches!(self, Self::CutStore(CutError::Bucket(error)) if error.is_denied())
     }
 
     /// Returns `true` if the broker would never learn of a revoked permission again.
     pub(crate) fn is_fatal(&self) -> bool {
         matches!(
             self,
-            Self::NoAcls(_) | Self::File { .. } | Self::Catalogue(RecoveryError::Newer { .. })
+            Self::NoAcls(_) | Self::File { .. } | Self::CutStore(CutError::Newer { .. })
         )
     }
 }
 
 impl From<BucketError> for ReplayError {
     fn from(error: BucketError) -> Self {
-        Self::Catalogue(error.into())
+        Self::CutStore(error.into())
     }
 }
 
@@ -79,7 +79,7 @@ pub enum ReadError {
     Chain(#[from] TieringError),
     /// A piece cannot be read.
     #[error(transparent)]
-    Piece(#[from] Arc<RecoveryError>),
+    Piece(#[from] Arc<CutError>),
     /// Neither the chain nor the cut has these records.
     #[error("the bucket lacks the records from offset {0} on")]
     Missing(Offset),
@@ -100,7 +100,7 @@ impl ReadError {
         match self {
             Self::Chain(error) => error.is_outage(),
             Self::Piece(error) => {
-                matches!(&**error, RecoveryError::Bucket(error) if error.is_outage())
+                matches!(&**error, CutError::Bucket(error) if error.is_outage())
             }
             Self::Missing(_) | Self::Changed | Self::Transactions(_) | Self::Deleted => false,
         }

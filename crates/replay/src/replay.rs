@@ -88,7 +88,7 @@ impl Replay {
         }
         Ok(Self {
             pieces: Arc::new(Pieces::new(
-                follower.catalogue.clone(),
+                follower.cut_store.clone(),
                 downloads,
                 config.strandline.cache_memory_bytes,
             )),
@@ -193,7 +193,7 @@ impl Replay {
     /// Returns the reads that keep failing. The polls are the tests of the store.
     pub fn store_faults(&self) -> Vec<StoreFault> {
         let mut faults = self.bucket().faults();
-        // A reader without access to the catalogue serves the tiered records, and keeps polling.
+        // A reader without access to the cuts serves the tiered records, and keeps polling.
         if self.status().cut == 0 {
             faults.retain(|fault| {
                 let top = fault

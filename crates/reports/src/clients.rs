@@ -24,7 +24,7 @@ pub use query::{ClientQuery, MAX_CLIENT_ROWS, Order, Selection};
 pub use tally::{Records, ServedRequest, Tally};
 pub use view::{ClientNames, ClientRow, ClientUsage, Clients};
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Reports the recent load of the cluster's clients.
     pub DescribeClients(ClientQuery) -> Clients, "describe_clients";
     /// Lists the open connections of clients.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use strandline_types::BrokerId;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Judges the cluster's health.
     pub CheckHealth(CheckRequest) -> Check, "health_check";
 }
@@ -56,7 +56,7 @@ pub struct Health {
     pub under_replicated_partitions: usize,
     /// A rebuild from the bucket restores the state of this time. Null if no cut is known.
     pub recovery_point_ms: Option<i64>,
-    /// The time between two cuts. 0 if the export is off.
+    /// The time between two cuts. 0 if they are off.
     pub recovery_interval_ms: i64,
     /// The damaged objects, and the damaged ranges of logs, that are not repaired.
     pub damage_findings: usize,

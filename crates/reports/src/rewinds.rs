@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strandline_node::history_messages::{Rewound, Torn};
-use strandline_node::text::words::{count, time};
+use strandline_calls::history::{Rewound, Torn};
+use strandline_text::words::{count, time};
 
 /// The number of partitions that the text names for each reason.
 const MAX_NAMES: usize = 10;

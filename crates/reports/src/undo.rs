@@ -1,9 +1,9 @@
 //! Says what an entry of the undo window is, what its restore does, and what returns after a deletion.
 
-use strandline_node::history_messages::{Cause, DeletionOutlook, Returning, Rewound, Undoable};
-use strandline_node::text::setting;
-use strandline_node::text::units::spell_duration;
-use strandline_node::text::words::time;
+use strandline_calls::history::{Cause, DeletionOutlook, Returning, Rewound, Undoable};
+use strandline_config::setting_text;
+use strandline_config::units::spell_duration;
+use strandline_text::words::time;
 
 use crate::rewinds::{self, RegistryWarning};
 
@@ -190,7 +190,7 @@ fn settings(entry: &Undoable) -> Option<String> {
     let each = entry.restored_settings.iter().map(|(name, value)| {
         let readable = match (name.as_str(), value.as_str()) {
             ("retention.ms", "-1") => Some("forever".to_owned()),
-            _ => setting::with_unit(name, value),
+            _ => setting_text::with_unit(name, value),
         };
         format!("{name}={}", readable.as_ref().unwrap_or(value))
     });

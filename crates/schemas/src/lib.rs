@@ -21,6 +21,7 @@ mod protobuf;
 mod registry;
 mod resolved;
 mod schema;
+mod settings;
 mod source;
 
 pub use avro::configure_avro;
@@ -32,6 +33,7 @@ pub use limits::MAX_EXPANDED_BYTES;
 pub use registry::{Registry, RegistryAddress, RegistryLogin, RegistryUnavailable};
 pub use resolved::{Resolved, Texts, Wanted};
 pub use schema::Schema;
+pub use settings::{registry_login, schema_registry};
 pub use source::{Format, Source};
 
 #[cfg(test)]

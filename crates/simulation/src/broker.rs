@@ -207,7 +207,9 @@ impl Broker {
             may_join: &|id, epoch| image.may_join(id, epoch),
         };
         let current = offset(self.disk.high_watermark);
-        let committed = replica.high_watermark(offset(self.disk.written), current, &around);
+        let committed = replica
+            .high_watermark(offset(self.disk.written), current, &around)
+            .unwrap();
         assert!(
             committed == current || replica.members().compare_isr_to(self.min_isr).is_ge(),
             "committed with too few replicas"

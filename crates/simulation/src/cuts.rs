@@ -1,12 +1,12 @@
-//! Takes cuts by the real decisions of the export, and restores a lost log from the newest one.
+//! Takes cuts by their real decisions, and restores a lost log from the newest one.
 //! Anything can happen between two steps of a cut.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use strandline_recovery::export::{Export, Facts, Refusal, Step};
-use strandline_recovery::{
-    ChainRange, Content, ExportedLog, Join, Layout, LogEnd, ObjectId, Piece, Resume, StoredObject,
+use strandline_cut::plan::{CutPlan, Facts, Refusal, Step};
+use strandline_cut::{
+    ChainRange, Content, CutLog, Join, Layout, LogEnd, ObjectId, Piece, Resume, StoredObject,
     Update, invariants,
 };
 use strandline_types::{LeaderEpoch, Offset};
@@ -17,10 +17,10 @@ use crate::disk::{Disk, len, offset};
 use crate::events::Entry;
 use crate::random::Random;
 
-/// The recovery catalogue of the partition, and its exporter.
+/// The cuts of the partition, and their coordinator.
 #[derive(Debug, Default)]
-pub(crate) struct Catalogue {
-    pub(crate) newest: ExportedLog,
+pub(crate) struct CutStore {
+    pub(crate) newest: CutLog,
     pub(crate) number: u64,
     objects: BTreeMap<ObjectId, StoredObject>,
     contents: BTreeMap<ObjectId, Vec<Entry>>,
@@ -40,10 +40,10 @@ struct Attempt {
 #[derive(Debug)]
 enum Stage {
     Captured,
-    Exporting(Box<Export>, Step),
+    Saving(Box<CutPlan>, Step),
 }
 
-impl Catalogue {
+impl CutStore {
     /// Captures the partition on a leader that knows its high watermark, unless a cut is in progress.
     pub(crate) fn capture(&mut self, at: usize, broker: &Broker, random: &mut Random) {
         let Some(term) = broker.term() else {
@@ -78,7 +78,7 @@ impl Catalogue {
     ) -> Option<LeaderEpoch> {
         let mut attempt = self.attempt.take()?;
         let broker = &mut brokers[attempt.broker];
-        if let Stage::Exporting(_, Step::Done(mut update)) = attempt.stage {
+        if let Stage::Saving(_, Step::Done(mut update)) = attempt.stage {
             update.log.leader_epoch = Some(attempt.epoch);
             self.commit(update);
             let is_complete = self.newest.stale_since_ms.is_none();
@@ -112,11 +112,11 @@ impl Catalogue {
     ) -> Result<(), Refusal> {
         let lost = Refusal::Skipped("the leader is gone, or cannot read");
         let chain = broker.replica.as_ref().ok_or(lost.clone())?.chain().clone();
-        let Stage::Exporting(export, step) = &mut attempt.stage else {
+        let Stage::Saving(plan, step) = &mut attempt.stage else {
             let content = Content::Untiered;
             let offsets = attempt.offsets.clone();
             let resume = &attempt.resume;
-            let known = Export::known_tiered_end(
+            let known = CutPlan::known_tiered_end(
                 content,
                 offsets.end,
                 resume,
@@ -126,15 +126,15 @@ impl Catalogue {
                 bucket.load(&chain);
             }
             let facts = facts(broker, attempt.epoch, resume);
-            let mut export = Export::new(
+            let mut plan = CutPlan::new(
                 content,
                 offsets,
                 known.unwrap_or(facts.tiered_end),
                 resume,
                 &facts,
             )?;
-            let step = export.next(&facts)?;
-            attempt.stage = Stage::Exporting(Box::new(export), step);
+            let step = plan.next(&facts)?;
+            attempt.stage = Stage::Saving(Box::new(plan), step);
             return Ok(());
         };
         let facts = facts(broker, attempt.epoch, &attempt.resume);
@@ -145,14 +145,14 @@ impl Catalogue {
             let entries = disk.log.get(from..to).unwrap_or_default();
             let offsets = offset(from)..offset(to);
             match entries.last().filter(|_| !fails) {
-                Some(last) if export.read(&offsets, last.epoch, &facts).is_ok() => {
-                    export.push(self.put(entries, offsets))
+                Some(last) if plan.read(&offsets, last.epoch, &facts).is_ok() => {
+                    plan.push(self.put(entries, offsets))
                 }
-                _ if export.give_up(&facts) => {}
+                _ if plan.give_up(&facts) => {}
                 _ => return Err(lost),
             }
         }
-        *step = export.next(&facts)?;
+        *step = plan.next(&facts)?;
         Ok(())
     }
 
@@ -181,7 +181,7 @@ impl Catalogue {
 
     fn commit(&mut self, update: Update) {
         self.number += 1;
-        invariants::check_update(&self.newest, &update, &self.objects, self.number).unwrap();
+        invariants::check_received(&self.newest, &update, &self.objects, self.number).unwrap();
         self.newest = self.newest.updated(update);
     }
 

@@ -119,6 +119,10 @@ impl Disk {
 }
 
 impl ReplicaLog for Disk {
+    fn halt(&mut self, violation: strandline_partition::Violation) {
+        panic!("{violation:?}");
+    }
+
     fn end_offset(&self) -> Offset {
         offset(self.log.len())
     }

@@ -1,7 +1,7 @@
 //! Simulates the controller, leader and followers of one partition under random faults.
 //!
 //! The roles, the replication rules, the lanes of background work, and the decisions of tiering and of
-//! the export are the broker's own code. Most runs have the default settings, and last for weeks.
+//! the cuts are the broker's own code. Most runs have the default settings, and last for weeks.
 //!
 //! Messages are lost, delayed and duplicated. Processes are paused and killed, machines lose power,
 //! disks are replaced, and requests fail during startup. Each seed produces a deterministic run.

@@ -9,7 +9,7 @@ use crate::broker::{Broker, Fetch, Fetched};
 use crate::bucket::Bucket;
 use crate::checker::Checker;
 use crate::controller::{Controller, Image, index};
-use crate::cuts::Catalogue;
+use crate::cuts::CutStore;
 use crate::disk::{len, offset};
 use crate::events::{DiskEvent, Entry, StartFault};
 use crate::random::Random;
@@ -39,7 +39,7 @@ pub struct World {
     messages: Vec<Message>,
     bucket: Bucket,
     topic: Topic,
-    catalogue: Catalogue,
+    cut_store: CutStore,
     /// Whether the newest cut is complete, and from after the last loss.
     has_complete_cuts: bool,
     /// The background work of each broker.
@@ -80,7 +80,7 @@ impl World {
             messages: Vec::new(),
             bucket: Bucket::default(),
             topic: Topic::draw(&mut random),
-            catalogue: Catalogue::default(),
+            cut_store: CutStore::default(),
             has_complete_cuts: false,
             workers: (0..count).map(|_| Worker::all()).collect(),
             checker: Checker::default(),
@@ -170,7 +170,7 @@ impl World {
             self.checker.check_acknowledged(produced);
         }
         self.work(at);
-        self.export(at);
+        self.save(at);
         if let Some((leader, fetch)) = self.brokers[at].fetch() {
             self.messages.push(Message::Fetch(leader, fetch));
         }
@@ -186,7 +186,7 @@ impl World {
         self.brokers[at]
             .replica
             .iter()
-            .for_each(Replica::assert_invariants);
+            .for_each(|replica| replica.check_invariants().unwrap());
         if let Some(term) = self.brokers[at]
             .replica
             .as_mut()
@@ -214,7 +214,7 @@ impl World {
 
     /// Gives each kind of a broker's background work a few steps.
     fn work(&mut self, at: usize) {
-        let cut = &self.catalogue.newest;
+        let cut = &self.cut_store.newest;
         let is_complete = self.has_complete_cuts;
         let mut storage = Storage {
             bucket: &mut self.bucket,
@@ -235,26 +235,26 @@ impl World {
     }
 
     /// Begins a cut if the broker is the current leader, and continues the cut in progress.
-    fn export(&mut self, at: usize) {
+    fn save(&mut self, at: usize) {
         let broker = &self.brokers[at];
         if broker
             .term()
             .is_some_and(|term| term.epoch() == self.controller.image.leader_epoch)
         {
-            self.catalogue.capture(at, broker, &mut self.random);
+            self.cut_store.capture(at, broker, &mut self.random);
         }
         let fails = self.random.chance(self.faults);
         let Some(epoch) = self
-            .catalogue
+            .cut_store
             .advance(&mut self.brokers, &self.bucket, fails)
         else {
             return;
         };
-        let cut = &self.catalogue.newest;
+        let cut = &self.cut_store.newest;
         let end = cut.stale_since_ms.is_none().then(|| len(cut.end_offset));
         self.has_complete_cuts = end.is_some() && epoch >= self.checker.first_epoch;
         self.checker
-            .check_cut(&self.catalogue.records(&self.bucket), epoch, end);
+            .check_cut(&self.cut_store.records(&self.bucket), epoch, end);
         for broker in &mut self.brokers {
             broker.pressures.next_cut_by_ms =
                 Some(clocks(self.now_ms).monotonic_ms + CUT_TIMEOUT_MS);
@@ -283,7 +283,7 @@ impl World {
         let leader = &mut self.brokers[at];
         let image = &self.controller.image;
         self.bucket.take_over(&mut leader.disk, image.leader_epoch);
-        self.catalogue.restore(&mut leader.disk, &self.bucket);
+        self.cut_store.restore(&mut leader.disk, &self.bucket);
         self.checker.accept_loss(leader, image);
         self.has_complete_cuts = false;
     }

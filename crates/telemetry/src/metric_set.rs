@@ -5,14 +5,14 @@
 ///
 /// ```
 /// # use prometheus_client::metrics::counter::Counter;
-/// strandline_telemetry::metric_set! {
+/// crate::metric_set! {
 ///     /// The metrics of a cache.
 ///     struct CacheMetrics {
 ///         /// Reads that found their chunk.
 ///         hits: Counter = "strandline_hits_total",
 ///     }
 /// }
-/// let registry = strandline_telemetry::MetricsRegistry::new();
+/// let registry = crate::MetricsRegistry::new();
 /// CacheMetrics::register(&registry).hits.inc();
 /// let text = registry.encode().unwrap();
 /// assert!(text.contains("# HELP strandline_hits Reads that found their chunk.\n"));

@@ -10,16 +10,20 @@ mod broker_list;
 mod cluster_id;
 mod data_type;
 mod declaration;
+mod features;
 mod id;
 mod isolation;
 mod offset;
 mod open_transaction;
 mod principal;
 mod retention;
+mod rewind;
 mod scram;
 mod security_protocol;
 mod signed;
+mod source_access;
 mod topic;
+mod undo;
 pub mod varint;
 mod voter;
 
@@ -34,6 +38,7 @@ pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
 pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};
 pub use declaration::{InvalidDeclaration, parse_declaration};
+pub use features::METADATA_VERSION;
 pub use id::{BrokerId, ParseTopicIdError, TopicId};
 pub use isolation::{IsolationLevel, RequiredAcks, TimestampType};
 pub use offset::{
@@ -43,11 +48,14 @@ pub use offset::{
 pub use open_transaction::{OpenTransaction, Outcome};
 pub use principal::Principal;
 pub use retention::{Retention, TIERED_COMPACTION};
+pub use rewind::{RewindReport, TornCommits};
 pub use scram::{ScramCredential, ScramMechanism};
 pub use security_protocol::SecurityProtocol;
 pub use signed::{millis_or_zero, size_or_zero};
+pub use source_access::SourceAccess;
 pub use topic::{
     CONSUMER_OFFSETS_TOPIC, DATA_FOLDER, InvalidTopicName, SHARE_GROUP_STATE_TOPIC,
     TRANSACTION_STATE_TOPIC, TopicName, TopicPartition, is_internal_topic,
 };
+pub use undo::UndoKey;
 pub use voter::{ParseVoterError, VoterAddress};

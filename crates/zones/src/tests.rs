@@ -203,7 +203,7 @@ async fn a_writer_deletes_its_parcels_after_a_minute() {
 
 // Z-8
 #[tokio::test(start_paused = true)]
-async fn only_the_exporter_sweeps_and_only_old_parcels_of_its_cluster() {
+async fn only_the_cut_coordinator_sweeps_and_only_old_parcels_of_its_cluster() {
     for (age_ms, must_sweep, left) in [(500_000, true, 2), (700_000, false, 2), (700_000, true, 1)]
     {
         let (clock, time) = Clock::manual_with_real_waits(Clock::system().now_ms() + age_ms);

@@ -3,11 +3,12 @@
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
+use strandline_types::METADATA_VERSION;
 
 use crate::controller::Decision;
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record};
+use crate::record::{FeatureLevelRecord, Record};
 use crate::redundancy::{TWO_COPIES_LEVEL, remove_lowered_minimums};
 use crate::retired;
 

@@ -7,17 +7,17 @@ mod rollback;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{TopicId, size_or_zero};
+use strandline_types::{TopicId, UndoKey, size_or_zero};
 
 use crate::controller::cluster::draft;
 use crate::controller::topics::{auto_replicas, new_name};
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
-use crate::image::retention::POLICY;
-use crate::image::{Image, RetentionHold, retention};
+use crate::image::retention::{self, POLICY};
+use crate::image::{Image, RetentionHold};
 use crate::record::{
     ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, PartitionRecord, Record,
-    RemoveTopicRecord, RestoredTopicRecord, TopicRecord, UndoKey,
+    RemoveTopicRecord, RestoredTopicRecord, TopicRecord,
 };
 use crate::redundancy::record_of_lack;
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_types::METADATA_VERSION;
 
 use crate::controller::features::{self, FeatureUpdate};
 use crate::directory::settings_marker::Reading;
@@ -11,7 +12,6 @@ use crate::error::{OpenError, RequestError};
 use crate::handle::Metadata;
 use crate::image::Image;
 use crate::quorum::calls::fetch_status;
-use crate::record::METADATA_VERSION;
 use crate::requests::UpdateFeatures;
 use crate::retired::{self, REMOVAL_LEVEL};
 

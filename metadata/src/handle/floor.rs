@@ -4,14 +4,14 @@
 
 use std::time::Duration;
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, METADATA_VERSION};
 
 use crate::controller::features::FeatureUpdate;
 use crate::error::RequestError;
 use crate::floor::{self, FLOOR_METADATA_VERSION};
 use crate::handle::Metadata;
 use crate::image::{BrokerImage, Image};
-use crate::record::{METADATA_VERSION, SupportedFeature};
+use crate::record::SupportedFeature;
 use crate::requests::FenceBroker;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

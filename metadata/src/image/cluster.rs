@@ -115,7 +115,7 @@ impl ClusterImage {
 
     /// Returns the broker that takes the cuts and surveys the bucket: the healthiest live broker with
     /// the lowest id.
-    pub fn exporter(&self) -> Option<BrokerId> {
+    pub fn cut_coordinator(&self) -> Option<BrokerId> {
         let alive = self.brokers().filter(|broker| broker.is_alive());
         let best =
             alive.min_by_key(|broker| (broker.health.has_no_bucket, !broker.health.is_healthy()));

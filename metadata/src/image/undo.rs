@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_types::{Offset, TopicId, TopicName};
+use strandline_types::{Offset, TopicId, TopicName, UndoKey};
 
 use crate::image::sorted_map::SortedMap;
-use crate::record::{
-    HideRecordsRecord, KeptTopicRecord, Record, RetentionHoldRecord, UndoKey, UndoWindow,
-};
+use crate::record::{HideRecordsRecord, KeptTopicRecord, Record, RetentionHoldRecord, UndoWindow};
 
 /// A lowered retention that can be undone.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
-
 use strandline_env::files::{Draft, Readers};
+use strandline_types::SourceAccess;
 
 use crate::image::Image;
 use crate::raft::encoding::records_of_entry;
@@ -21,7 +21,7 @@ use crate::raft::wal::{
     ENTRY, FILE_HEADER_LEN, FRAME_HEADER_LEN, FileHeader, Frame, Parsed, RECORDS, SNAPSHOT_MAGIC,
     encode_frame, parse_frame,
 };
-use crate::record::{SourceAccess, find_credentials};
+use crate::record::find_credentials;
 
 /// How credentials begin. Only a damaged file is searched for it.
 const START: &[u8] = br#"{"tls":"#;

@@ -6,7 +6,7 @@
 //! make this node's image differ from the rest of the cluster.
 
 mod acl;
-mod export;
+mod cuts;
 mod health;
 mod history;
 mod import;
@@ -22,11 +22,11 @@ use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::kinds::{
     ABANDON_REPLICAS, ACL, BALANCE, BROKER_CHANGE, BROKER_DEFAULTS, BROKER_DRAIN, BROKER_HEALTH,
-    BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET, CLIENT_QUOTA, CONFIG, COPIED_ACLS, END_UNDO,
-    EXPORT, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, IMPORT, INTENDED_REPLICAS, KEPT_OUTCOME,
-    KEPT_TOPIC, KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER,
-    REMOVE_ACL, REMOVE_TOPIC, RESTORED_TOPIC, RETENTION_HOLD, REWIND, TOPIC, TOPIC_IMPORT,
-    TOPIC_PROMOTED, TORN, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
+    BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET, CLIENT_QUOTA, CONFIG, COPIED_ACLS, CUT, END_UNDO,
+    FEATURE_LEVEL, GENERATION, HIDE_RECORDS, IMPORT, INTENDED_REPLICAS, KEPT_OUTCOME, KEPT_TOPIC,
+    KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL,
+    REMOVE_TOPIC, RESTORED_TOPIC, RETENTION_HOLD, REWIND, TOPIC, TOPIC_IMPORT, TOPIC_PROMOTED,
+    TORN, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
 };
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
@@ -174,7 +174,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
         Record::Torn(torn) => rewind::encode_torn(torn, out),
         Record::RestoredTopic(restored) => rewind::encode_restored(restored, out),
         Record::AbandonReplicas(id, index) => rewind::encode_partition(*id, *index, out),
-        Record::Export(record) => export::encode(record, out),
+        Record::Cut(record) => cuts::encode(record, out),
         Record::IntendedReplicas(id, index, count) => {
             rewind::encode_intent(*id, *index, *count, out)
         }
@@ -230,7 +230,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             id: from.uuid()?,
             url: from.string()?,
         }),
-        EXPORT => Record::Export(export::decode(from)?),
+        CUT => Record::Cut(cuts::decode(from)?),
         GENERATION => Record::Generation(GenerationRecord {
             generation: from.uvarint()?,
         }),

@@ -96,12 +96,3 @@ pub struct HideRecordsRecord {
     /// Consumers see no records below this offset.
     pub offset: Offset,
 }
-
-/// Names something that can be undone. As a record, it removes that entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum UndoKey {
-    /// A [`KeptTopicRecord`].
-    Topic(TopicId),
-    /// A [`RetentionHoldRecord`].
-    Retention(TopicId),
-}

@@ -1,10 +1,9 @@
 //! The records of an import from another cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{Acl, AclOperation, Offset, ResourceType, TopicId};
+use strandline_types::{Acl, AclOperation, Offset, ResourceType, SourceAccess, TopicId};
 
 /// What the cluster copies, and from where.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +22,7 @@ pub struct ImportRecord {
     pub copies_groups: bool,
     /// The limit for the whole cluster, or 0.
     pub bytes_per_second: u64,
-    /// `None` after a rebuild from a catalogue without encryption.
+    /// `None` after a rebuild from a cut without encryption.
     pub access: Option<SourceAccess>,
 }
 
@@ -52,21 +51,6 @@ impl CopiedAcls {
             ResourceType::Cluster => acl.entry.operation != AclOperation::IdempotentWrite,
             ResourceType::DelegationToken | ResourceType::User => true,
         }
-    }
-}
-
-/// The encoded TLS settings and login for the source, or an empty text. `Debug` hides it.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SourceAccess(pub String);
-
-impl SourceAccess {
-    /// Replaces each byte of former credentials in a file. The record then reads as one without them.
-    pub(crate) const ERASED: u8 = b'#';
-}
-
-impl fmt::Debug for SourceAccess {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[hidden]")
     }
 }
 

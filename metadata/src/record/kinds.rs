@@ -59,7 +59,7 @@ pub(super) const RESTORED_TOPIC: Kind = Kind::new(1016, "RestoredTopicRecord");
 pub(super) const ABANDON_REPLICAS: Kind = Kind::new(1017, "AbandonReplicasRecord");
 pub(super) const TOPIC_PROMOTED: Kind = Kind::new(1018, "TopicPromotedRecord");
 pub(super) const COPIED_ACLS: Kind = Kind::new(1019, "CopiedAclsRecord");
-pub(super) const EXPORT: Kind = Kind::new(1020, "ExportRecord");
+pub(super) const CUT: Kind = Kind::new(1020, "ExportRecord");
 pub(super) const INTENDED_REPLICAS: Kind = Kind::new(1021, "IntendedReplicasRecord");
 pub(super) const TORN: Kind = Kind::new(1022, "TornRecord");
 
@@ -98,7 +98,7 @@ pub(super) const KINDS: [Kind; 37] = [
     ABANDON_REPLICAS,
     TOPIC_PROMOTED,
     COPIED_ACLS,
-    EXPORT,
+    CUT,
     INTENDED_REPLICAS,
     TORN,
 ];
@@ -121,7 +121,7 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::RemoveAccessControlEntry(_) => REMOVE_ACL,
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
-        Record::Export(_) => EXPORT,
+        Record::Cut(_) => CUT,
         Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
         Record::BrokerDrain(_) => BROKER_DRAIN,
         Record::Balance(_) => BALANCE,

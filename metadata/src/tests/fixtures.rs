@@ -193,7 +193,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             .prop_map(|request| Record::Balance(BalanceRecord { request })),
         any::<(u64, Option<(u64, i64)>)>().prop_map(|(heartbeat, cut)| {
             let cut = cut.map(|(number, taken_ms)| crate::KnownCut { number, taken_ms });
-            Record::Export(crate::ExportRecord { heartbeat, cut })
+            Record::Cut(crate::CutRecord { heartbeat, cut })
         }),
         any::<u64>().prop_map(|generation| Record::Generation(GenerationRecord { generation })),
         (broker(), any::<i64>()).prop_map(|(broker_id, broker_epoch)| {

@@ -25,7 +25,7 @@ pub struct OwnObjects<'a> {
     objects: Vec<ObjectInfo>,
 }
 
-/// Returns the ids of the clusters that have a prefix outside the recovery catalogues.
+/// Returns the ids of the clusters that have a prefix outside the cuts.
 pub async fn cluster_ids(bucket: &Bucket) -> Result<BTreeSet<String>, BucketError> {
     let prefixes = children(bucket, hashes(bucket).await?).await?;
     let names = prefixes.iter().map(|prefix| last_part(prefix));

@@ -209,7 +209,7 @@ impl Discovered {
                 ["probe"] => {}
                 // No parcel is needed after its round of replication.
                 [strandline_bucket::PARCELS_PREFIX] => {}
-                // Another crate checks the recovery catalogues.
+                // Another crate checks the cuts.
                 [key::RECOVERY_PREFIX] => {}
                 // The chains say which of these objects are needed.
                 [key::MOVED_TABLES] => {}

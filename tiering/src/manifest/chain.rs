@@ -9,9 +9,7 @@
 //!   write.
 //! - **Cancellation**: as after a crash, the next call reloads the chain.
 //!
-//! Old manifests are deleted, so a deposed leader can write an old number again. The newest
-//! manifest (the head) is never deleted. A write therefore counts only after a listing shows that
-//! it is the head (T-10, T-11). See `docs/formats/bucket-protocol.md`.
+//! [`strandline_bucket::ObjectChain`] says when a write counts (T-10, T-11).
 
 mod fork;
 mod identity;
@@ -24,7 +22,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use strandline_bucket::{Bucket, Outcome, PutNew};
+use strandline_bucket::{Appended, Bucket, Outcome};
 use strandline_types::LeaderEpoch;
 use tokio::sync::Mutex;
 
@@ -147,12 +145,9 @@ impl Chain {
         identity: &ChainIdentity,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let listed = bucket.list(&keys.manifests(), None).await?;
-        let numbers = listed
-            .iter()
-            .filter_map(|object| keys.parse_manifest(&object.key));
+        let head = keys.chain().head_from(bucket, 0).await?;
         let tombstone = Manifest {
-            number: numbers.max().unwrap_or(0).saturating_add(1),
+            number: head.unwrap_or(0).saturating_add(1),
             leader_epoch: 0,
             created_ms: now_ms,
             deleted: true,
@@ -293,23 +288,23 @@ impl Chain {
         next: Arc<Manifest>,
         has_other_records: bool,
     ) -> Result<bool, TieringError> {
-        let key = self.keys.manifest(next.number);
+        let chain = self.keys.chain();
         // If this write is cancelled or fails halfway, the next write must reload the chain first.
         head.certain = false;
-        let put = match self.bucket.put_new(&key, next.encode()).await {
-            Ok(put) => put,
+        let appended = match chain.append(&self.bucket, next.number, next.encode()).await {
+            Ok(appended) => appended,
             Err(error) => {
                 head.certain = error.outcome() == Outcome::NotDone;
                 return Err(error.into());
             }
         };
-        let is_ours = !matches!(put, PutNew::Theirs(_));
-        if is_ours && self.newest_from(next.number).await? == Some(next.number) {
+        if appended == Appended::Head {
             self.has_written.store(true, Ordering::Release);
             self.publish(head, next, has_other_records);
             return Ok(true);
         }
         self.reload(head).await?;
+        let key = chain.key(next.number);
         if head.manifest.number < next.number {
             return Err(TieringError::NotListed { key });
         }
@@ -320,7 +315,7 @@ impl Chain {
         let awaits_pruning =
             !head.manifest.deleted && superseded.any(|superseded| superseded.number == next.number);
         if head.manifest.number > next.number
-            && is_ours
+            && appended == Appended::NotHead
             && !awaits_pruning
             && let Err(error) = self.bucket.delete_many(&[key]).await
         {

@@ -15,7 +15,7 @@ const BLOCK_STORAGE: f64 = 772.0;
 /// The monthly fee in S3 Standard for the records of one hour, in dollars.
 const STORED_HOUR: f64 = 3.6e9 / (1 << 30) as f64 * 0.023;
 /// The requests that `measure_rebuild.py export` counts, and the un-tiered records.
-const RECOVERY_CATALOGUE: f64 = 3.5;
+const CUTS: f64 = 3.5;
 
 /// Returns the PUTs, LISTs and GETs of the second month, in which as much expires as arrives. Also
 /// returns how many hours of records the bucket holds on average.
@@ -78,7 +78,7 @@ async fn x2_month_in_the_bucket_costs_a_fraction_of_block_storage() {
         // The daily sweep also lists the unfinished uploads, which this store does not have.
         let fees = (puts + lists + 30) as f64 * 0.005 + gets as f64 * 0.0004;
         let storage = stored_hours * STORED_HOUR;
-        let total = storage + RECOVERY_CATALOGUE + disks + fees / 1000.0 * partitions as f64;
+        let total = storage + CUTS + disks + fees / 1000.0 * partitions as f64;
         let saving = 1.0 - total / (BLOCK_STORAGE * days as f64 / 30.0);
         println!(
             "{partitions} partitions, every {hours} h, {days} days: {puts} PUT, {lists} LIST, {gets} GET, \

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use strandline_metadata::features::require_share_groups;
 use strandline_metadata::{DeletedTopic, RequestError, TopicRef};
-use strandline_node::features::require_share_groups;
 use strandline_types::AclOperation::{Delete, Describe};
 use strandline_types::{Resource, SHARE_GROUP_STATE_TOPIC, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;

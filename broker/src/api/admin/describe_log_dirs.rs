@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_log::LogDir;
 use strandline_types::TopicPartition;
 use strandline_wire::ErrorCode;

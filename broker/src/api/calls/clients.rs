@@ -1,6 +1,6 @@
 //! Serves `strandline top` and `strandline clients`, through this broker's console. Rules: OC-2, OC-3.
 
-use strandline_node::call::Refusal;
+use strandline_calls::Refusal;
 use strandline_reports::clients::{ClientQuery, Clients, Connections, Disconnection, Selection};
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;

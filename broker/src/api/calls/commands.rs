@@ -4,21 +4,20 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use strandline_console::deletion_outlook;
-use strandline_hosting::history::late_topics;
-use strandline_hosting::{is_exported, topic_config};
-use strandline_metadata::{Image, RequestError, Undo, UndoKey, redundancy};
-use strandline_node::call::commands::{
+use strandline_calls::commands::{
     self, BALANCER_TIMEOUT_MS, FragileTopics, LostBrokers, RestoreConsent,
 };
-use strandline_node::call::{Refusal, unavailable};
-use strandline_node::history_messages::{
+use strandline_calls::history::{
     Cause, DeletionOutlook, Rewinds, Rewound, Torn, Undoable, Waiting,
 };
-use strandline_node::import_messages::Command;
+use strandline_calls::import::Command;
+use strandline_calls::{Refusal, unavailable};
+use strandline_console::deletion_outlook;
+use strandline_hosting::{is_saved, late_topics, topic_config};
+use strandline_metadata::{Image, RequestError, Undo, redundancy};
 use strandline_security::{Topics, short_name};
 use strandline_types::AclOperation::{AlterConfigs, Create, Delete, Describe};
-use strandline_types::{AclOperation, Resource, TopicName, millis_or_zero};
+use strandline_types::{AclOperation, Resource, TopicName, UndoKey, millis_or_zero};
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
@@ -252,8 +251,8 @@ pub(super) async fn undo(
             if topic_policy::binds(context) {
                 topic_policy::check_return(broker, kept).map_err(policy_refusal)?;
             }
-            let exported = undeleting::export_last_records(broker, kept).await;
-            exported.or_else(|refusal| {
+            let saved = undeleting::save_last_records(broker, kept).await;
+            saved.or_else(|refusal| {
                 if undo.accepts_loss {
                     Ok(())
                 } else {
@@ -266,7 +265,7 @@ pub(super) async fn undo(
         if entry.cause == Cause::LoweredRetentionOfCompacted && !cut.topics.contains_key(&topic_id)
         {
             // The first cut after the change makes the copy.
-            broker.ask_exporter(DemandCut, LONG_TIMEOUT).await?;
+            broker.ask_cut_coordinator(DemandCut, LONG_TIMEOUT).await?;
         }
         let name = name.to_owned();
         let principal = context.client.principal.to_string();
@@ -286,7 +285,7 @@ pub(super) async fn undo(
         // A rebuild from the last cut would lower the retention again. The next regular cut repeats a failed one.
         let _ = broker
             .clock
-            .timeout(TIMEOUT, broker.ask_exporter(DemandCut, TIMEOUT))
+            .timeout(TIMEOUT, broker.ask_cut_coordinator(DemandCut, TIMEOUT))
             .await;
     } else if let Some(tables) = broker.tables.get() {
         tables.guard().await_restored(topic_id, &entry.topic).await;
@@ -336,7 +335,7 @@ fn check_replacement(
         ));
     }
     let config = context.broker.config.get();
-    if !accepts_loss && !is_exported(&topic_config(image, name, &config), &config) {
+    if !accepts_loss && !is_saved(&topic_config(image, name, &config), &config) {
         return Err(Refusal::Invalid(format!(
             "replacing '{name}' would delete records for good, because its settings keep them out of the bucket: restore under another name, or add --accept-loss"
         )));
@@ -427,7 +426,10 @@ pub(super) async fn restore(
 }
 
 pub(super) async fn purge_cut(context: &RequestContext, cut: u64) -> Result<(), Refusal> {
-    context.broker.ask_exporter(RemoveCut(cut), TIMEOUT).await?;
+    context
+        .broker
+        .ask_cut_coordinator(RemoveCut(cut), TIMEOUT)
+        .await?;
     let principal = context.client.principal.to_string();
     tracing::info!(cut, principal, "purged a kept cut");
     Ok(())

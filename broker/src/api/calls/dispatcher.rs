@@ -6,11 +6,10 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
-use strandline_metadata::UndoKey;
-use strandline_node::call::form::Incoming;
-use strandline_node::call::{Call, Payload, Refusal, unavailable};
+use strandline_calls::form::Incoming;
+use strandline_calls::{Call, Payload, Refusal, unavailable};
 use strandline_security::Topics;
-use strandline_types::{AclOperation, Resource, ResourceType};
+use strandline_types::{AclOperation, Resource, ResourceType, UndoKey};
 use strandline_wire::ErrorCode;
 
 use crate::api::calls::commands::{find, require, require_about};

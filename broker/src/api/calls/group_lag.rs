@@ -1,7 +1,7 @@
 //! The handler of `strandline groups describe`.
 
+use strandline_calls::Refusal;
 use strandline_console::Caller;
-use strandline_node::call::Refusal;
 use strandline_reports::groups::GroupView;
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;

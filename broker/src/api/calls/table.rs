@@ -6,11 +6,12 @@
 )]
 
 use serde_json::{Value, json};
+use strandline_calls::form::Incoming;
+use strandline_calls::import::Report;
+use strandline_calls::{Call, Payload, Refusal, commands as cli};
+use strandline_cut_writer::messages::CutStep;
 use strandline_hosting::health;
 use strandline_metadata::LinkTest;
-use strandline_node::call::form::Incoming;
-use strandline_node::call::{Call, Payload, Refusal, commands as cli};
-use strandline_node::import_messages::Report;
 use strandline_reports::clients::{DescribeClients, Disconnect, ListConnections};
 use strandline_reports::cost::DescribeCost;
 use strandline_reports::groups::DescribeGroup;
@@ -21,14 +22,11 @@ use strandline_types::AclOperation::{
 };
 use strandline_types::Resource;
 
-use crate::api::calls::clients;
-use crate::api::calls::commands;
 use crate::api::calls::dispatcher::Permission::{
     AnyClient, Broker, Filtered, Gate, On, OnEntry, Registered, Transient,
 };
 use crate::api::calls::dispatcher::{self, Operation, Permission, Serving};
-use crate::api::calls::group_lag;
-use crate::api::calls::view;
+use crate::api::calls::{clients, commands, group_lag, view};
 use crate::api::context::RequestContext;
 use crate::api::delegated::{self, AskConsole, Delegate};
 use crate::broker;
@@ -38,7 +36,6 @@ use crate::cluster::health_queries::AskHealth;
 use crate::cluster::identities::{self, AskAddress, AskIdentity};
 use crate::cluster::links::{ListBrokenLinks, TestLogin};
 use crate::cluster::peers::Sender;
-use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
 use crate::history::torn_transactions::{self, Recall};
 use crate::history::{
@@ -108,14 +105,14 @@ table! {
     ListBrokenLinks: Registered, Ok(broker.links().own_broken_links().await);
     AskAddress: Broker, Ok(context.client.peer.ip());
     AskIdentity: Broker, Ok(identities::own(broker, sender.map(|sender| sender.broker_id)).await);
-    ExportStep: Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
+    CutStep: Broker, broker.cuts.handle(call.0).await.map_err(Refusal::Unavailable);
     AskUsage: Gate(ClusterAction), broker.balancer.own_usage().await;
     AskBacklogs: Broker, Ok(leaders::answer(broker, &call.0).await);
     AskConsole: Broker, delegated::answer(broker, call).await;
     Delegate: Broker, broker.execute_as(call).await;
     history::Waiting as Local: Broker, Ok(waiting::list(broker).await);
     history::GiveConsent as Local: Broker, history::consent(broker, call.0).await;
-    history::DemandCut as Local: Broker, broker.export.demand_cut().await;
+    history::DemandCut as Local: Broker, broker.cuts.demand_cut().await;
     history::RemoveCut as Local: Broker, history::purge_cut(broker, call.0).await;
     history::ReplicaStarts as Local: Broker, Ok(history::starts(broker, &call.0));
     history::OnlyInBucket as Local: Broker, Ok(history::only_in_bucket(broker, call.0));
@@ -163,7 +160,7 @@ table! {
     cli::ListWaiting: On(Describe, CLUSTER), commands::list_waiting(broker).await;
     cli::Restore: On(Alter, CLUSTER), commands::restore(context, call.0, topics).await,
         audit json!({"restore": call.0});
-    cli::TakeCut: On(Alter, CLUSTER), broker.ask_exporter(history::DemandCut, LONG_TIMEOUT).await,
+    cli::TakeCut: On(Alter, CLUSTER), broker.ask_cut_coordinator(history::DemandCut, LONG_TIMEOUT).await,
         audit json!("take_cut");
     cli::ListKeptCuts: On(Describe, CLUSTER), listing::kept_cuts(broker).await;
     cli::PurgeCut: On(Alter, CLUSTER), commands::purge_cut(context, call.0).await,
@@ -185,7 +182,7 @@ table! {
     cli::EstimateTable: On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
     cli::EstimateLag: On(Describe, lag_cost::resource(&call.0)), Ok(lag_cost::estimate(broker, &call.0).await);
     cli::Import: On(Alter, CLUSTER), {
-        let report = broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await;
+        let report = broker.ask_cut_coordinator(ExecuteImport(call.0), LONG_TIMEOUT).await;
         report.inspect(|report| topics.extend(report.topics.iter().map(|row| row.topic.clone())))
     },
         audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. }), named commands::import_name(&call.0);

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use strandline_calls::Refusal;
+use strandline_calls::commands::{PartitionCounts, View};
 use strandline_console::Viewer;
 use strandline_metadata::{Image, TopicImage};
-use strandline_node::call::Refusal;
-use strandline_node::call::commands::{PartitionCounts, View};
 use strandline_reports::health::{Check, CheckRequest};
 use strandline_types::AclOperation::Describe;
 use strandline_types::{Resource, ResourceType};

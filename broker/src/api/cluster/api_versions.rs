@@ -1,10 +1,8 @@
 //! ApiVersions (18). Rules: A-1 … A-6, W-11, D-60.
 
 use bytes::Bytes;
-use strandline_metadata::retired;
-use strandline_metadata::{Image, Metadata};
+use strandline_metadata::{Image, Metadata, features, retired};
 use strandline_net::Outcome;
-use strandline_node::features;
 use strandline_types::BrokerId;
 use strandline_wire::messages::ApiVersionsRequest;
 use strandline_wire::messages::api_versions_response::{

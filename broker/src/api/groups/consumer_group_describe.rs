@@ -3,7 +3,7 @@
 use strandline_group_coordinator::{
     ConsumerGroupDescription, ConsumerMemberDescription, GroupError, TopicAssignment,
 };
-use strandline_node::features;
+use strandline_metadata::features;
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;
 use strandline_wire::ErrorCode;

@@ -3,7 +3,7 @@
 use strandline_group_coordinator::{
     ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupError, Reply, Request,
 };
-use strandline_node::features;
+use strandline_metadata::features;
 use strandline_types::AclOperation::Describe;
 use strandline_types::{Resource, TopicId};
 use strandline_wire::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};

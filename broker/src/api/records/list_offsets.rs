@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_calls::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_env::Clock;
 use strandline_hosting::{Leader, OffsetLookup, Partition, PartitionError, reads};
-use strandline_node::skips::{SKIPS_TAG, SkipQuery, Skips};
 use strandline_replay::ReplayedPartition;
 use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource, TopicId};

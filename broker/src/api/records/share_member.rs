@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use strandline_config::ShareGroupConfig;
 use strandline_coordinator::MAX_TEXT_BYTES;
 use strandline_hosting::Partition;
-use strandline_node::features::require_share_groups;
+use strandline_metadata::features::require_share_groups;
 use strandline_share::{
     AcknowledgeError, Acknowledgements, Limits, Member, PartitionId, StateError, Ticket,
 };

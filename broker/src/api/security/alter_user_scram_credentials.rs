@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat_n;
 
-use strandline_metadata::{
-    MAX_RECORDS_PER_USER_OP, METADATA_VERSION, OVERLAP_LEVEL, RequestError, ScramChange,
-};
-use strandline_node::user_messages::{self, ChangeOptions, ChangeOutcome};
+use strandline_calls::users::{self, ChangeOptions, ChangeOutcome};
+use strandline_metadata::{MAX_RECORDS_PER_USER_OP, OVERLAP_LEVEL, RequestError, ScramChange};
 use strandline_security::credential_of_salted;
-use strandline_types::ScramMechanism;
+use strandline_types::{METADATA_VERSION, ScramMechanism};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use strandline_wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -26,7 +24,7 @@ pub(crate) async fn handle(
     request: AlterUserScramCredentialsRequest,
 ) -> AlterUserScramCredentialsResponse {
     let broker = &context.broker;
-    let Ok(options) = user_messages::decode::<ChangeOptions>(&request.unknown_tagged_fields) else {
+    let Ok(options) = users::decode::<ChangeOptions>(&request.unknown_tagged_fields) else {
         return failed(
             &request,
             ErrorCode::InvalidRequest,
@@ -81,27 +79,26 @@ pub(crate) async fn handle(
         .alter_scram(changes)
         .await
         .map(Vec::into_iter);
-    let results =
-        by_user.into_iter().map(|(user, (change, count))| {
-            let outcome = change.and_then(|change| match &mut decided {
-                Ok(each) => each
-                    .nth(count - 1)
-                    .unwrap_or(Err(RequestError::Timeout))
-                    .map(|()| change)
-                    .map_err(|error| failure(&error)),
-                Err(error) => Err(failure(error)),
-            });
-            let result = AlterUserScramCredentialsResult::default().with_user(text(user));
-            match outcome {
-                Ok(_) if options.is_none() => result.with_error_message(None),
-                Ok(change) => result.with_error_message(None).with_unknown_tagged_fields(
-                    user_messages::encode(&outcome_of(broker, &logins, &change)),
-                ),
-                Err((code, why)) => result
-                    .with_error_code(code.code())
-                    .with_error_message(some_text(why)),
-            }
+    let results = by_user.into_iter().map(|(user, (change, count))| {
+        let outcome = change.and_then(|change| match &mut decided {
+            Ok(each) => each
+                .nth(count - 1)
+                .unwrap_or(Err(RequestError::Timeout))
+                .map(|()| change)
+                .map_err(|error| failure(&error)),
+            Err(error) => Err(failure(error)),
         });
+        let result = AlterUserScramCredentialsResult::default().with_user(text(user));
+        match outcome {
+            Ok(_) if options.is_none() => result.with_error_message(None),
+            Ok(change) => result
+                .with_error_message(None)
+                .with_unknown_tagged_fields(users::encode(&outcome_of(broker, &logins, &change))),
+            Err((code, why)) => result
+                .with_error_code(code.code())
+                .with_error_message(some_text(why)),
+        }
+    });
     AlterUserScramCredentialsResponse::default().with_results(results.collect())
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use strandline_calls::users::{self, AskDetails, CredentialDetails, EnabledLogins};
 use strandline_config::BrokerConfig;
-use strandline_metadata::{METADATA_VERSION, OVERLAP_LEVEL, RequestError};
-use strandline_node::user_messages::{self, AskDetails, CredentialDetails, EnabledLogins};
-use strandline_types::ScramMechanism;
+use strandline_metadata::{OVERLAP_LEVEL, RequestError};
+use strandline_types::{METADATA_VERSION, ScramMechanism};
 use strandline_wire::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     let image = context.broker.image();
     let now_ms = context.broker.clock.now_ms();
     let has_details = matches!(
-        user_messages::decode(&request.unknown_tagged_fields),
+        users::decode(&request.unknown_tagged_fields),
         Ok(Some(AskDetails {}))
     );
     // Each user, and whether the request repeats it.
@@ -48,7 +48,7 @@ pub(crate) async fn handle(
                 .with_mechanism(mechanism.id())
                 .with_iterations(credential.iterations);
             if has_details {
-                info.unknown_tagged_fields = user_messages::encode(&CredentialDetails {
+                info.unknown_tagged_fields = users::encode(&CredentialDetails {
                     salt: credential.salt.clone(),
                     overlap_end_ms: record.overlap_at(now_ms).map(|overlap| overlap.end_ms),
                     may_overlap: image.features().level(METADATA_VERSION) >= OVERLAP_LEVEL,
@@ -71,7 +71,7 @@ pub(crate) async fn handle(
         .with_results(users.into_iter().map(describe).collect());
     if has_details {
         let logins = enabled_logins(&context.broker.config.get());
-        response.unknown_tagged_fields = user_messages::encode(&logins);
+        response.unknown_tagged_fields = users::encode(&logins);
     }
     response
 }

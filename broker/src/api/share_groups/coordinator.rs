@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strandline_group_coordinator::{
     GroupError, Rejection, Reply, Request, ShareOffsetsChange, ShareOffsetsRequest,
 };
-use strandline_node::features;
+use strandline_metadata::features;
 use strandline_types::AclOperation::Read;
 use strandline_types::{Resource, SHARE_GROUP_STATE_TOPIC, TopicId};
 use strandline_wire::{ErrorCode, StrBytes};

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use strandline_balancer::messages::{Report, Usage};
 use strandline_balancer::{Options, Plan};
+use strandline_calls::commands::BALANCER_TIMEOUT_MS;
+use strandline_calls::{Refusal, unavailable};
 use strandline_env::spawn_blocking;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata, NewReplicas, RequestError};
-use strandline_node::call::commands::BALANCER_TIMEOUT_MS;
-use strandline_node::call::{Refusal, unavailable};
 use strandline_security::TlsContexts;
 use strandline_types::{BrokerId, millis_or_zero};
 use tokio::sync::Mutex;
@@ -21,7 +21,7 @@ use crate::cluster::balancer::traffic::Meter;
 use crate::cluster::balancer::usage;
 use crate::cluster::peers::Peers;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Returns a broker's disk usage.
     pub(crate) AskUsage(()) -> Usage, "disk_usage";
 }

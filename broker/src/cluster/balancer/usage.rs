@@ -2,7 +2,7 @@
 
 use strandline_balancer::messages::{ReplicaUsage, Usage};
 use strandline_hosting::Host;
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 
 /// Blocks on the disk.
 pub(super) fn measure(host: &Host) -> Usage {

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strandline_metadata::TornCommits;
 use strandline_transaction_coordinator::History;
-use strandline_types::{Offset, ProducerEpoch, ProducerId, TopicPartition};
+use strandline_types::{Offset, ProducerEpoch, ProducerId, TopicPartition, TornCommits};
 
 use crate::coordinators::Horizon;
 

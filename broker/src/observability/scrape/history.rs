@@ -1,6 +1,7 @@
 //! The metrics of the states that protect history, and wait for time or for an operator.
 
-use strandline_hosting::{history, unprotected_topics};
+use strandline_cut_writer::unprotected_topics;
+use strandline_hosting::late_topics;
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
@@ -21,7 +22,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker) {
         "Deleted topics and lowered retentions whose records the bucket still has",
         image.undo().windows().count(),
     );
-    let late = history::late_topics(&broker.replicas);
+    let late = late_topics(&broker.replicas);
     let late = late.iter().take(MAX_LATE_TOPICS);
     page.gauges(
         &["strandline_past_retention_age_seconds"],
@@ -41,7 +42,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker) {
 
 /// Writes what a rebuild from the bucket would lose.
 fn write_recovery(page: &mut Page, broker: &Broker) {
-    let cut_ms = broker.export.cut_ms();
+    let cut_ms = broker.cuts.cut_ms();
     let topics = unprotected_topics(&broker.host(), cut_ms);
     let now_ms = broker.clock.now_ms();
     let age = |since_ms: i64| now_ms.saturating_sub(since_ms).max(0) as f64 / 1000.0;

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_hosting::work::Kind;
 use strandline_hosting::{Partition, repair, restore_task};
 use strandline_telemetry::{Labels, Page};
@@ -136,11 +136,13 @@ fn write_failures(page: &mut Page, broker: &Broker) {
 
 fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
     let count = |kind| led.iter().filter(|(_, p)| p.is_halted(kind)).count();
-    let is_exporter = broker.metadata.image().cluster().exporter() == Some(broker.node_id);
-    let refused = broker.export.refused.load(Relaxed) * usize::from(is_exporter);
+    let is_cut_coordinator =
+        broker.metadata.image().cluster().cut_coordinator() == Some(broker.node_id);
+    let refused = broker.cuts.refused.load(Relaxed) * usize::from(is_cut_coordinator);
     let halted = [
         (Kind::Compaction.name(), count(Kind::Compaction)),
-        (Kind::Export.name(), count(Kind::Export) + refused),
+        (Kind::Cut.name(), count(Kind::Cut) + refused),
+        ("replica", broker.log_dirs.halted_logs()),
         ("restore", restore_task::halted(&broker.host())),
     ];
     let halted = halted.map(|(work, count)| (Labels::of("work", work), count));

@@ -4,8 +4,7 @@
 //! claims the location in the metadata, and then reads the other claims. Of two brokers, at least one
 //! sees the other. Two addresses name one location if the other's run appears at this broker's.
 
-use strandline_metadata::{BrokerDefaultsRecord, Image};
-use strandline_node::location;
+use strandline_metadata::{BrokerDefaultsRecord, Image, location};
 use strandline_types::BrokerId;
 
 use crate::server::error::ServerError;
@@ -13,7 +12,7 @@ use crate::server::split_brain::SplitBrainCheck;
 
 /// Claims this broker's location, unless a running broker uses another. The bucket must have this run.
 pub(super) async fn claim(node: &SplitBrainCheck<'_>) -> Result<(), ServerError> {
-    if node.config.is_in_cluster() && node.metadata.image().export().cut.is_some() {
+    if node.config.is_in_cluster() && node.metadata.image().cuts().cut.is_some() {
         set_claim(node, Some(own_claim(node))).await?;
     }
     yield_to_others(node).await
@@ -29,7 +28,7 @@ pub(super) async fn yield_to_others(node: &SplitBrainCheck<'_>) -> Result<(), Se
             continue;
         }
         let key = node.tier.last_run_key_of(broker.id);
-        let stored = node.catalogue().runs(vec![key]).await?;
+        let stored = node.cut_store().runs(vec![key]).await?;
         let mut runs = stored.iter().filter_map(|stored| stored.run);
         if !runs.any(|run| run.broker_epoch >= broker.epoch) {
             set_claim(node, None).await?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use strandline_bucket::Bucket;
 use strandline_config::BrokerConfig;
-use strandline_recovery::{Catalogue, RecoveryError, Voters};
+use strandline_cut::{CutError, CutStore, Voters};
 use strandline_tiering::CopyMark;
 use strandline_types::VoterAddress;
 
@@ -49,7 +49,7 @@ impl RemovedVoters {
         bucket: &Arc<Bucket>,
         config: &BrokerConfig,
         cluster_id: &str,
-    ) -> Result<Option<String>, RecoveryError> {
+    ) -> Result<Option<String>, CutError> {
         self.cluster_id = Some(cluster_id.to_owned());
         let voters = read(bucket, &config.voters, self.cluster_id.clone()).await?;
         let left_out = std::mem::replace(&mut self.voters, voters);
@@ -64,14 +64,14 @@ async fn read(
     bucket: &Arc<Bucket>,
     listed: &[VoterAddress],
     cluster_id: Option<String>,
-) -> Result<Vec<VoterAddress>, RecoveryError> {
+) -> Result<Vec<VoterAddress>, CutError> {
     let clusters = match &cluster_id {
         Some(id) => vec![id.clone()],
-        None => Catalogue::clusters(bucket).await?,
+        None => CutStore::clusters(bucket).await?,
     };
     let mut all = Vec::new();
     for id in &clusters {
-        let voters = Catalogue::new(Arc::clone(bucket), id).voters().await?;
+        let voters = CutStore::new(Arc::clone(bucket), id).voters().await?;
         let removed = removed(listed, &voters);
         if !removed.is_empty() && (cluster_id.is_some() || !CopyMark::is_on(bucket, id).await?) {
             all.extend(removed);

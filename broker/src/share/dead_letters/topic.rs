@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use strandline_calls::Raw;
 use strandline_config::{CompressionType, TopicConfig};
 use strandline_hosting::{Appender, topic_config};
 use strandline_metadata::{NewTopic, RequestError};
-use strandline_node::call::Raw;
 use strandline_records::{Batch, Compression, validate_produce};
 use strandline_types::{BrokerId, RequiredAcks, TopicId, TopicName, TopicPartition, size_or_zero};
 use uuid::Uuid;
@@ -18,7 +18,7 @@ use crate::broker::Broker;
 use crate::cluster::auto_create::{self, Creator};
 use crate::share::dead_letters::batch::Room;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Appends like a produce request with `acks=all`. Has a topic id, a partition index and a batch.
     pub(crate) AppendLetters(Raw) -> (), "dead_letters";
 }

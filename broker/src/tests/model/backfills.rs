@@ -1,7 +1,7 @@
 //! Tests of records that arrive with timestamps beyond their retention (H-16).
 
-use strandline_hosting::history::late_topics;
-use strandline_hosting::tiering::{self, local_retention};
+use strandline_hosting::tier_state::local_retention;
+use strandline_hosting::{late_topics, tiering};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;
 

@@ -5,8 +5,9 @@ use std::fs;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::tiering::{lag, local_retention, outage};
-use strandline_hosting::{Follower, Leader, LeaderOffsets, Partition, Reader, tiering};
+use strandline_hosting::tier_state::{lag, local_retention};
+use strandline_hosting::tiering::{self, outage};
+use strandline_hosting::{Follower, Leader, LeaderOffsets, Partition, Reader};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{BrokerId, TimestampType};
 

@@ -1,10 +1,9 @@
 //! Tests of the objects that are written once, and that a lifecycle rule therefore removes.
 
+use strandline_cut_writer::testing::Upkeep;
 use strandline_tiering::{CopyMark, RECOVERY_PREFIX};
 use strandline_types::BrokerId;
 
-use crate::export::tests::take_cut;
-use crate::export::upkeep::Upkeep;
 use crate::tests::model::situations::{SETUP, world_of};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -17,7 +16,7 @@ async fn the_id_the_run_and_the_mark_return_within_an_hour() {
     let bucket = tier.bucket();
     let mark = CopyMark::Copy { source: None };
     mark.write(bucket, tier.cluster_id()).await.unwrap();
-    take_cut(broker).await;
+    world.take_cut().await;
     let mut upkeep = Upkeep::default();
     let image = broker.metadata.image();
     upkeep.run_if_due(&broker.host(), tier, &image).await;

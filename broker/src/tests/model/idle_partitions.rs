@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use strandline_hosting::Leader;
-use strandline_hosting::replication::isr::Checks;
-use strandline_hosting::tiering::{self, Turns, local_retention};
+use strandline_hosting::isr::Checks;
+use strandline_hosting::tier_state::local_retention;
+use strandline_hosting::tiering::{self, Turns};
 use strandline_hosting::work::Work;
 
 use crate::tests::model::in_sync_replicas::{OTHER, produce, replicate};

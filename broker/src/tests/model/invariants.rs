@@ -1,15 +1,14 @@
-//! Tests that a broken invariant stops one partition's export or restore, and nothing else.
+//! Tests that a broken invariant stops one partition's cut or restore, and nothing else.
 
 use std::fs;
 
-use crate::history::rewinds::AllCoordinators;
+use strandline_cut::{Cut, CutLog};
 use strandline_hosting::work::Kind;
 use strandline_hosting::{Obstacle, restore_task};
 use strandline_records::{BatchBuilder, Compression};
-use strandline_recovery::{Cut, ExportedLog};
 use strandline_types::TimestampType;
 
-use crate::export::tests::{take_cut, take_incomplete_cut};
+use crate::history::rewinds::AllCoordinators;
 use crate::tests::model::plan::{COMPACTED, Setup, TIERED};
 use crate::tests::model::situations::{SETUP, world_of, write};
 use crate::tests::model::world::World;
@@ -19,21 +18,21 @@ const KEEPING: Setup = Setup {
     ..SETUP
 };
 
-fn log_of<'c>(cut: &'c Cut, world: &World, topic: usize) -> &'c ExportedLog {
+fn log_of<'c>(cut: &'c Cut, world: &World, topic: usize) -> &'c CutLog {
     let (id, index) = world.partition(topic).identity();
     cut.log(id, index).unwrap()
 }
 
 /// Commits a cut in which `change` has falsified the tiered partition, as a bug would.
-async fn falsify(world: &World, change: impl FnOnce(&mut ExportedLog)) {
-    let mut cut = take_cut(world.broker()).await;
+async fn falsify(world: &World, change: impl FnOnce(&mut CutLog)) {
+    let mut cut = world.take_cut().await;
     let topic = cut.topics.get_mut(&world.partition(TIERED).identity().0);
     change(&mut topic.unwrap().partitions[0]);
     cut.number += 1;
     world
         .broker()
-        .export
-        .catalogue()
+        .cuts
+        .cut_store()
         .unwrap()
         .commit(&cut)
         .await
@@ -41,7 +40,7 @@ async fn falsify(world: &World, change: impl FnOnce(&mut ExportedLog)) {
 }
 
 #[tokio::test]
-async fn an_export_with_overlapping_pieces_halts_only_its_partition() {
+async fn a_cut_with_overlapping_pieces_halts_only_its_partition() {
     let mut world = world_of(KEEPING).await;
     let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     (0..3).for_each(|_| batch.append(1, None, Some(b"v"), &[]).map(drop).unwrap());
@@ -55,7 +54,7 @@ async fn an_export_with_overlapping_pieces_halts_only_its_partition() {
     falsify(&world, |log| log.pieces[0].next_offset = 2).await;
     for end in 1..=2 {
         write(&world, COMPACTED, 1).await;
-        let cut = take_incomplete_cut(world.broker()).await;
+        let cut = world.take_incomplete_cut().await;
         let halted = log_of(&cut, &world, TIERED);
         let other = log_of(&cut, &world, COMPACTED);
         assert!(halted.stale_since_ms.is_some() && halted.resume(0).offsets == (0..2));
@@ -63,11 +62,11 @@ async fn an_export_with_overlapping_pieces_halts_only_its_partition() {
             (other.stale_since_ms, other.resume(0).offsets),
             (None, 0..end)
         );
-        assert!(world.partition(TIERED).is_halted(Kind::Export));
+        assert!(world.partition(TIERED).is_halted(Kind::Cut));
     }
     assert_eq!(write(&world, TIERED, 1).await, 3);
     world.restart().await;
-    assert!(!world.partition(TIERED).is_halted(Kind::Export));
+    assert!(!world.partition(TIERED).is_halted(Kind::Cut));
 }
 
 // H-3
@@ -77,7 +76,7 @@ async fn a_restore_that_would_reuse_offsets_of_the_cut_waits_for_an_operator() {
     write(&world, COMPACTED, 1).await;
     for _ in 0..3 {
         write(&world, TIERED, 1).await;
-        take_cut(world.broker()).await;
+        world.take_cut().await;
     }
     falsify(&world, |log| {
         log.pieces.retain(|piece| piece.base_offset != 1)

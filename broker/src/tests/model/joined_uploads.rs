@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use strandline_hosting::tiering::{self, lag, local_retention, outage};
+use strandline_hosting::tier_state::{lag, local_retention};
+use strandline_hosting::tiering::{self, outage};
 use strandline_log::{CleanerOptions, LogCleaner};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;

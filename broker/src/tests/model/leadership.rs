@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::poll;
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_hosting::{
     Appender, CommitError, Follower, LeaderOffsets, Partition, PartitionError, tiering,
 };
@@ -272,7 +272,7 @@ async fn leader_raises_the_metadata_epoch_above_its_log() {
     let seen = partition.leader_epoch() + 10;
     partition.log.epochs().begin_leadership(seen).unwrap();
     host.controller.raise_leader_epochs(1).await.unwrap();
-    strandline_hosting::replication::isr::raise_missing_epochs(&host).await;
+    strandline_hosting::isr::raise_missing_epochs(&host).await;
     assert_eq!(partition.leader_epoch(), seen + 1);
 }
 

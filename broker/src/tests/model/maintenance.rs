@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use futures::poll;
+use strandline_hosting::tier_state::{lag, local_retention};
 use strandline_hosting::tiering;
-use strandline_hosting::tiering::{lag, local_retention};
 use strandline_log::{CleanerOptions, LogCleaner};
 use strandline_types::Offset;
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use strandline_bucket::{Op, StoreKind, Surcharges};
 use strandline_hosting::repair::scrub;
-use strandline_hosting::tiering::{self, lag, local_retention};
+use strandline_hosting::tier_state::{lag, local_retention};
+use strandline_hosting::tiering;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::Prices;
 use strandline_types::TimestampType;
@@ -42,7 +43,7 @@ impl Amounts {
         }
     }
 
-    /// Adds the requests that no partition causes. `crates/recovery/src/tests/day.rs` counts the catalogue's
+    /// Adds the requests that no partition causes. `crates/cut/src/tests/day.rs` counts the cuts'
     /// `objects` per cut, and its size.
     fn with_cluster(mut self, objects: f64, joined: f64, gib: f64) -> Self {
         let cuts = MONTH_SECONDS / 30.0;
@@ -51,7 +52,7 @@ impl Amounts {
         // Each object is written and scrubbed. A join reads it again.
         self.add(cuts * objects, [1.0, 0.0, 1.0, 1.0]);
         self.add(cuts * joined, [0.0, 0.0, 1.0, 0.0]);
-        // The catalogue's sweep lists twice, and the next cut writes the metadata.
+        // The cuts' sweep lists twice, and the next cut writes the metadata.
         self.add(cuts / 20.0, [1.0, 2.0, 1.0, 1.0]);
         // Each broker checks the store's clock, the bucket's settings and the objects that are written once.
         self.add(3.0 * MONTH_HOURS, [2.0, 0.0, 6.0, 2.0]);

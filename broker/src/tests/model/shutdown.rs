@@ -1,14 +1,11 @@
 //! Tests that a broker ends its background work before it closes the logs, and when it is replaced.
 
-use std::sync::Arc;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
-use strandline_metadata::BrokerRegistration;
-use strandline_node::features;
+use strandline_metadata::{BrokerRegistration, features};
 use tokio::sync::watch;
 
-use crate::server;
-use crate::server::housekeeping;
+use crate::server::{self, housekeeping};
 use crate::tests::model::world::World;
 
 #[tokio::test]

@@ -9,14 +9,13 @@ use futures::future::join_all;
 use futures::poll;
 use parking_lot::Mutex;
 use strandline_coordinator::{Producer, TransactionEnd};
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_hosting::{Appender, Leader, LedPartition, tiering};
 use strandline_metadata::FeatureUpdate;
-use strandline_node::features::TRANSACTION_VERSION;
+use strandline_metadata::features::TRANSACTION_VERSION;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{Offset, TimestampType};
-use strandline_wire::ErrorCode;
-use strandline_wire::messages as m;
+use strandline_wire::{ErrorCode, messages as m};
 
 use crate::tests::model::client::{Deadline, Pid};
 use crate::tests::model::plan::{APPEND_TIME, COMPACTED, PLAIN, Setup, TIERED, TOPICS};

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use strandline_hosting::tiering;
-use strandline_hosting::tiering::{fencing, lag, outage};
+use strandline_hosting::tier_state::lag;
+use strandline_hosting::tiering::{self, fencing};
 use strandline_tiering::{Leadership, RemotePartitionId, TieringError};
 
 use crate::tests::model::plan::{Setup, TIERED, TOPICS};
@@ -152,7 +152,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
 
     take_over(epoch + 5).await;
     fencing::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
-    assert!(!outage::is_stuck(&partition));
+    assert!(!tiering::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert_eq!(tier_all(&world, TIERED).await, Some(0));
 
@@ -161,7 +161,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     take_over(epoch + 9).await;
     write(&world, TIERED, 1).await;
     fencing::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
-    assert!(outage::is_stuck(&partition));
+    assert!(tiering::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert!(!tiering::is_due(&partition));
 }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use strandline_hosting::tiering::{leaving, local_retention};
+use strandline_hosting::tier_state::local_retention;
+use strandline_hosting::tiering::leaving;
 use strandline_metadata::{AlterConfigs, ConfigAlteration, ConfigResource};
 
 use crate::tests::model::client::alterable;

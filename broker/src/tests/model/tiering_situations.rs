@@ -8,8 +8,9 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
 use strandline_coordinator::{Producer, TransactionEnd};
-use strandline_hosting::tiering::{TierTurn, lag, local_retention};
-use strandline_hosting::{Appender, Chain, tiering};
+use strandline_hosting::tier_state::{lag, local_retention};
+use strandline_hosting::tiering::{self, TierTurn};
+use strandline_hosting::{Appender, Chain};
 use strandline_partition::ChainHandle;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{

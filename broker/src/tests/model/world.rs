@@ -13,6 +13,8 @@ use std::time::Duration;
 use crate::history::rewinds::AllCoordinators;
 use bytes::Bytes;
 use strandline_config::testing::broker_config;
+use strandline_cut::Cut;
+use strandline_cut_writer::testing::take_cut;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
 use strandline_hosting::{Obstacle, Partition, restore_task};
 use strandline_records::BatchHeader;
@@ -261,6 +263,18 @@ impl World {
 
     pub(super) fn broker(&self) -> &Arc<Broker> {
         self.broker.as_ref().unwrap()
+    }
+
+    /// Takes a complete cut.
+    pub(super) async fn take_cut(&self) -> Cut {
+        let broker = self.broker();
+        take_cut(&broker.cuts, &broker.metadata, broker.peers(), false).await
+    }
+
+    /// Takes a cut in which partitions may become stale.
+    pub(super) async fn take_incomplete_cut(&self) -> Cut {
+        let broker = self.broker();
+        take_cut(&broker.cuts, &broker.metadata, broker.peers(), true).await
     }
 
     pub(super) fn clock(&self) -> &Clock {

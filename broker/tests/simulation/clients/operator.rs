@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use strandline_node::call::commands::{
+use strandline_calls::commands::{
     ListUndo, ListWaiting, Restore, RestoreConsent, TakeCut, Undelete, Undo,
 };
-use strandline_node::call::{Call, form};
+use strandline_calls::{Call, form};
 use strandline_types::Offset;
 use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use strandline_wire::messages::delete_records_request::{

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
-use strandline_node::search::SELECTOR_TAG;
+use strandline_calls::search::SELECTOR_TAG;
 use strandline_records::{AbortedBatches, records, take_fetched};
 use strandline_search::{Criteria, Selector};
 use strandline_types::Offset;

@@ -7,8 +7,8 @@ use strandline_bucket::BucketOptions;
 use strandline_client::{Client, Error, Router, Settings, Sockets, login_of};
 use strandline_config::{ClientConfig, HostPort, UnusedSettings};
 use strandline_env::Clock;
-use strandline_node::text::printable;
 use strandline_security::{ClientTls, Credential};
+use strandline_text::printable;
 
 use crate::admin::connection::choice::{Choice, Offers};
 use crate::admin::connection::source::Source;

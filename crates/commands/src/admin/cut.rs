@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use strandline_calls::commands::{ListKeptCuts, PurgeCut, TakeCut};
+use strandline_calls::history::KeptCut;
 use strandline_client::{RequestMode, To};
-use strandline_node::call::commands::{ListKeptCuts, PurgeCut, TakeCut};
-use strandline_node::history_messages::KeptCut;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;

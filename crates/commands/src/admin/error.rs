@@ -1,7 +1,7 @@
 //! Why a command against a running cluster has failed.
 
 use strandline_client::Error;
-use strandline_node::text::printable;
+use strandline_text::printable;
 
 /// Why a command has failed.
 #[derive(Debug, thiserror::Error)]

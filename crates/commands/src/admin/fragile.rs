@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::select_ok;
+use strandline_calls::commands::{FragileTopics, ListFragileTopics};
 use strandline_client::{Client, RequestMode, Router, To};
-use strandline_node::call::commands::{FragileTopics, ListFragileTopics};
 
 use crate::admin::requests;
 

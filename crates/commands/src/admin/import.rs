@@ -10,13 +10,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use strandline_calls::commands::Import;
+use strandline_calls::import::{Command, Promote, Report, Restart, Start, State};
 use strandline_client::{RequestMode, Router, To};
 use strandline_config::HostPort;
+use strandline_config::units::{rate_bytes, spell_duration, spell_size};
 use strandline_env::Clock;
-use strandline_metadata::SourceAccess;
-use strandline_node::call::commands::Import;
-use strandline_node::import_messages::{Command, Promote, Report, Restart, Start, State};
-use strandline_node::text::units::{rate_bytes, spell_duration, spell_size};
+use strandline_types::SourceAccess;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;

@@ -2,7 +2,7 @@
 
 use strandline_client::partitions::{Lookup, Offsets};
 use strandline_client::{Client, Error, Result, Router};
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 
 use crate::admin::user_text::note_all;
 

@@ -1,8 +1,6 @@
 //! The commands `strandline drain`, `undrain` and `balance`.
 
-use strandline_node::call::commands::{
-    Balance, CancelBalance, Drain, PlanBalance, PlanDrain, Undrain,
-};
+use strandline_calls::commands::{Balance, CancelBalance, Drain, PlanBalance, PlanDrain, Undrain};
 use strandline_types::BrokerId;
 
 use crate::admin::connect::with_change;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use strandline_calls::commands::ListRewinds;
+use strandline_calls::history::Rewinds;
+use strandline_calls::{Call, Refusal};
 pub(super) use strandline_client::features_request;
 use strandline_client::partitions::Lookup;
 use strandline_client::{
     Client, Error, RequestMode, Result, Router, To, calls, incomplete, rewinds,
 };
-use strandline_node::call::commands::ListRewinds;
-use strandline_node::call::{Call, Refusal};
-use strandline_node::history_messages::Rewinds;
 
 /// The error of a call that the broker does not know.
 pub(super) const TOO_OLD: &str = "the broker is too old for this command: it must be Strandline; if it is, upgrade all nodes first";

@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 
 use serde::Serialize;
+use strandline_calls::commands::{Abandon, ListWaiting, LostBrokers, Restore, RestoreConsent};
+use strandline_calls::history::{Rewinds, Rewound, Torn, Waiting};
 use strandline_client::{Client, Router};
 use strandline_hosting::registry_warning;
-use strandline_node::call::commands::{Abandon, ListWaiting, LostBrokers, Restore, RestoreConsent};
-use strandline_node::history_messages::{Rewinds, Rewound, Torn, Waiting};
 use strandline_reports::rewinds;
 use strandline_types::BrokerId;
 

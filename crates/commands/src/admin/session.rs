@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use strandline_client::Error;
+use strandline_config::units::spell_duration;
 use strandline_env::Clock;
-use strandline_node::text::printable;
-use strandline_node::text::units::spell_duration;
+use strandline_text::printable;
 
 use crate::admin::error::AdminError;
 use crate::admin::options::{ConnectOptions, WaitOptions};

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use strandline_calls::commands::{ListUndo, Purge, Replace, Undelete, Undo};
+use strandline_calls::history::{Cause, Rewound, Undoable};
 use strandline_client::partitions::Lookup;
 use strandline_client::{Router, rewinds};
 use strandline_hosting::registry_warning;
-use strandline_node::call::commands::{ListUndo, Purge, Replace, Undelete, Undo};
-use strandline_node::history_messages::{Cause, Rewound, Undoable};
-use strandline_node::text::position::Position;
 use strandline_reports::undo::{self, Restored, has_no_records};
+use strandline_text::position::Position;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;

@@ -4,8 +4,9 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use strandline_config::setting_text;
 use strandline_env::text;
-use strandline_node::text::{printable, setting};
+use strandline_text::printable;
 
 use crate::admin::error::AdminError;
 use crate::exit::print_error;
@@ -56,6 +57,6 @@ pub(super) fn note_all(lines: impl IntoIterator<Item = String>) {
 pub(super) fn note_units(settings: &[(String, String)]) {
     let readings = settings
         .iter()
-        .filter_map(|(name, value)| setting::reading(name, value));
+        .filter_map(|(name, value)| setting_text::reading(name, value));
     readings.for_each(|reading| note(&reading));
 }

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use strandline_calls::commands::{DescribeView, PartitionCounts, View};
 use strandline_client::{Client, RequestMode, Result, Router, To, acls, check};
-use strandline_node::call::commands::{DescribeView, PartitionCounts, View};
 use strandline_types::is_internal_topic;
 use strandline_wire::messages::ListConfigResourcesRequest;
 

@@ -94,7 +94,7 @@ fn prices(config: &BrokerConfig) -> Option<Finding> {
 }
 
 fn directories(config: &BrokerConfig) -> Finding {
-    if let Err(error) = strandline_node::check_directories(config) {
+    if let Err(error) = strandline_hosting::check_directories(config) {
         return Finding::problem(
             "directories",
             format_error(&error),

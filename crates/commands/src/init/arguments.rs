@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use strandline_node::text::{setting, units};
+use strandline_config::{setting_text, units};
 
 use crate::init::host::Placement;
 
@@ -109,9 +109,9 @@ pub(super) struct CertificateOptions {
 
 /// The nodes' files keep a value as it is typed. They accept any bare number, so only this check can refuse one.
 fn further_setting(text: &str) -> Result<(String, String), String> {
-    let (name, value) = setting::split(text)?;
+    let (name, value) = setting_text::split(text)?;
     if value.trim().parse::<i64>().is_ok() {
-        setting::parse_value(&name, value.trim())?;
+        setting_text::parse_value(&name, value.trim())?;
     }
     Ok((name, value))
 }

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::{
-    AclFilter, ConfigResourceType, Image, METADATA_VERSION, OVERLAP_LEVEL, PatternFilter, Record,
-    ReplayError,
+    AclFilter, ConfigResourceType, Image, OVERLAP_LEVEL, PatternFilter, Record, ReplayError,
 };
-use strandline_types::{Acl, PatternType, Permission, ResourceType};
+use strandline_types::{Acl, METADATA_VERSION, PatternType, Permission, ResourceType};
 
 use crate::rebuild::error::RebuildError;
 

@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::registry::Registry;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, bucket_options};
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_cut::stored_image::default_retention;
+use strandline_cut::{
+    Cut, CutError, CutStore, Discovered, Heartbeat, KeptCuts, LivenessCheck, ObjectId, Voters,
+};
 use strandline_env::{Clock, random_uuid};
 use strandline_hosting::LogDirs;
 use strandline_hosting::disks::unsettled_replicas::note_settled;
 use strandline_log::{LogDirOptions, TailBudget};
-use strandline_metadata::{BucketRecord, Reading, create_from_image, new_cluster_id, retired};
-use strandline_node::exported_image::default_retention;
-use strandline_node::{bucket_options, dynamic_configs};
-use strandline_recovery::{
-    Catalogue, Cut, Discovered, Heartbeat, KeptCuts, LivenessCheck, ObjectId, RecoveryError, Voters,
+use strandline_metadata::{
+    BucketRecord, Reading, create_from_image, dynamic_configs, new_cluster_id, retired,
 };
 use strandline_tiering::{CopyMark, LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -24,7 +25,6 @@ use uuid::Uuid;
 use crate::exit::{Output, format_error};
 use crate::liveness;
 use crate::progress::ProgressDisplay;
-use crate::rebuild::access;
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::logs::LogWriter;
 use crate::rebuild::metadata::Changes;
@@ -32,10 +32,9 @@ use crate::rebuild::options::RebuildOptions;
 use crate::rebuild::plan::{Plan, Planner};
 use crate::rebuild::report::{Progress, print};
 use crate::rebuild::source::{self, Source};
-use crate::rebuild::steps;
-use crate::rebuild::summary;
 use crate::rebuild::target::Target;
 use crate::rebuild::transactions::{Point, Transactions};
+use crate::rebuild::{access, steps, summary};
 
 const TAIL_BYTES: usize = 16 << 20;
 
@@ -156,17 +155,17 @@ impl Rebuild<'_> {
         if wanted.is_none() {
             source::name_skipped_copies(&self.bucket, &old_id).await?;
         }
-        let catalogue = Catalogue::new(Arc::clone(&self.bucket), &old_id);
+        let cut_store = CutStore::new(Arc::clone(&self.bucket), &old_id);
         let old_tier = self.tier(&old_id)?;
         // This fails for an unfinished copy of a bucket.
         old_tier.find_identity().await?;
         let new_id = self.new_id(&old_id, own_id, target).await?;
         self.bucket.probe().await?;
-        let discovered = catalogue.discover().await?;
+        let discovered = cut_store.discover().await?;
         if !self.options.as_copy {
             self.progress
                 .begin("checking that the cluster has stopped", 0);
-            if !liveness::has_stopped(&LivenessCheck::take(&catalogue, &discovered.runs).await?)
+            if !liveness::has_stopped(&LivenessCheck::take(&cut_store, &discovered.runs).await?)
                 .await?
             {
                 return Err(RebuildError::Refused(
@@ -175,7 +174,7 @@ impl Rebuild<'_> {
                 ));
             }
         }
-        let source = source::read(&catalogue, &old_id, self.options.cut, &self.live.get()).await?;
+        let source = source::read(&cut_store, &old_id, self.options.cut, &self.live.get()).await?;
         if retired::reading(&source.image) == Reading::Older
             && !self.live.get().older_cluster_objections.is_empty()
         {
@@ -184,11 +183,11 @@ impl Rebuild<'_> {
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));
         let (mut plan, mut lost) = self
-            .plan(&catalogue, &source, &old_tier, &discovered)
+            .plan(&cut_store, &source, &old_tier, &discovered)
             .await?;
         target.begin(self.options.as_copy.then_some(&new_id))?;
         let damaged = steps::download(
-            &catalogue,
+            &cut_store,
             &source.cut,
             &plan,
             target.spool(),
@@ -213,7 +212,7 @@ impl Rebuild<'_> {
         if self.options.as_copy {
             self.mark_copy(&new_id, old_id).await?;
         } else {
-            claim(&catalogue, &source, bucket_id, &self.live.get()).await?;
+            claim(&cut_store, &source, bucket_id, &self.live.get()).await?;
         }
         let tier = self.tier(&new_id)?;
         tier.replace_identity(bucket_id).await?;
@@ -291,8 +290,8 @@ impl Rebuild<'_> {
             confirmed_ms: 0,
             writer: None,
         };
-        let catalogue = Catalogue::new(Arc::clone(&self.bucket), copy_id);
-        Ok(catalogue.beat(heartbeat, &Voters::default()).await?)
+        let cut_store = CutStore::new(Arc::clone(&self.bucket), copy_id);
+        Ok(cut_store.beat(heartbeat, &Voters::default()).await?)
     }
 
     fn tier(&self, cluster_id: &str) -> Result<RemoteTier, RebuildError> {
@@ -322,7 +321,7 @@ impl Rebuild<'_> {
         let id = own_id
             .or(target.copy_id().map(str::to_owned))
             .unwrap_or_else(new_cluster_id);
-        let has_run = !Catalogue::new(Arc::clone(&self.bucket), &id)
+        let has_run = !CutStore::new(Arc::clone(&self.bucket), &id)
             .numbers()
             .await?
             .is_empty();
@@ -336,10 +335,10 @@ impl Rebuild<'_> {
         Ok(id)
     }
 
-    /// Makes and prints the plan. Also returns the catalogue's missing objects.
+    /// Makes and prints the plan. Also returns the cut's missing objects.
     async fn plan(
         &self,
-        catalogue: &Catalogue,
+        cut_store: &CutStore,
         source: &Source,
         tier: &RemoteTier,
         discovered: &Discovered,
@@ -358,7 +357,7 @@ impl Rebuild<'_> {
             )));
         }
         let mut lost: HashSet<_> = source.cut.objects.keys().copied().collect();
-        for id in catalogue.list_objects().await? {
+        for id in cut_store.list_objects().await? {
             lost.remove(&id);
         }
         let planner = Planner {
@@ -370,9 +369,9 @@ impl Rebuild<'_> {
         let mut plan = planner.plan(&discovered.partitions, &lost).await?;
         plan.notes.extend(
             lost.iter()
-                .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
+                .map(|id| format!("'{}' is missing", cut_store.object_key(*id))),
         );
-        let kept = KeptCuts(catalogue).numbers().await?;
+        let kept = KeptCuts(cut_store).numbers().await?;
         if self
             .options
             .cut
@@ -386,7 +385,7 @@ impl Rebuild<'_> {
         {
             plan.notes.push(format!("cut {number} is kept because it has records that later cuts lack: --cut {number} starts from it"));
         }
-        let without_producers = steps::check_producers(catalogue, &plan).await?;
+        let without_producers = steps::check_producers(cut_store, &plan).await?;
         plan.is_damaged |= !without_producers.is_empty();
         plan.notes.extend(without_producers);
         print(&summary::plan(source, &plan));
@@ -496,18 +495,18 @@ impl Rebuild<'_> {
     }
 }
 
-/// Continues the catalogue under a new bucket id, which stops the old cluster's exporter.
+/// Continues the cuts under a new bucket id, which stops the old cluster's cut coordinator.
 async fn claim(
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     source: &Source,
     bucket_id: Uuid,
     config: &BrokerConfig,
 ) -> Result<(), RebuildError> {
     let mut metadata = source.cut.metadata;
     if let Some(skipped) = &source.skipped {
-        KeptCuts(catalogue).add(skipped).await?; // H-4
+        KeptCuts(cut_store).add(skipped).await?; // H-4
         // Replay brokers and a repeated rebuild take the users and ACLs from this cut.
-        metadata = source::export_metadata(catalogue, source, config).await?;
+        metadata = source::save_metadata(cut_store, source, config).await?;
     }
     let cut = Cut {
         number: source.newest + 1,
@@ -516,9 +515,10 @@ async fn claim(
         metadata,
         ..source.cut.clone()
     };
-    match catalogue.commit(&cut).await {
-        Err(RecoveryError::Outpaced(_)) => Err(RebuildError::Refused(
-            "the cluster is still alive, or another rebuild has begun: the recovery catalogue has changed".to_owned(),
+    match cut_store.commit(&cut).await {
+        Err(CutError::Outpaced(_)) => Err(RebuildError::Refused(
+            "the cluster is still alive, or another rebuild has begun: there is a newer cut"
+                .to_owned(),
         )),
         committed => Ok(committed?),
     }

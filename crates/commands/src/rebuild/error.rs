@@ -4,12 +4,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use strandline_bucket::{BucketError, OpenBucketError};
+use strandline_cut::CutError;
+use strandline_cut::stored_image::ImageError;
 use strandline_hosting::{LogDirsError, RestoreError};
 use strandline_log::{AppendError, LogError};
 use strandline_metadata::{OpenError, ReplayError};
-use strandline_node::exported_image::ImageError;
 use strandline_records::BatchError;
-use strandline_recovery::RecoveryError;
 use strandline_tiering::TieringError;
 use strandline_types::TopicPartition;
 
@@ -29,11 +29,11 @@ pub(crate) enum RebuildError {
     Open(#[from] OpenBucketError),
     #[error(transparent)]
     Bucket(#[from] BucketError),
-    #[error("cannot use the recovery catalogue")]
-    Catalogue(#[from] RecoveryError),
+    #[error("cannot use the cuts")]
+    CutStore(#[from] CutError),
     #[error(transparent)]
     Image(#[from] ImageError),
-    #[error("the catalogue's metadata is inconsistent")]
+    #[error("the cut's metadata is inconsistent")]
     Replay(#[from] ReplayError),
     #[error(transparent)]
     Tiering(#[from] TieringError),

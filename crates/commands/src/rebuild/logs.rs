@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
+use strandline_cut::{ObjectId, Piece};
 use strandline_env::Clock;
 use strandline_group_coordinator::RecordKey;
 use strandline_hosting::LogDirs;
@@ -17,7 +18,6 @@ use strandline_log::{Log, LogConfig, LogError, RemoteStart};
 use strandline_records::{
     Batch, BatchBuilder, BatchHeader, Compression, EndTransactionMarker, Record, records,
 };
-use strandline_recovery::{ObjectId, Piece};
 use strandline_types::{
     CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TRANSACTION_STATE_TOPIC, TimestampType, TopicName,
 };
@@ -138,7 +138,7 @@ impl LogWriter {
                     || Some(header.partition_leader_epoch) < open.log.epochs().latest()
                 {
                     let note = format!(
-                        "{id} ends at offset {end}: after an unclean election, its chain and the catalogue have different records"
+                        "{id} ends at offset {end}: after an unclean election, its chain and the cut have different records"
                     );
                     self.notes.lock().insert(note);
                     return Ok(keys);
@@ -175,10 +175,10 @@ impl LogWriter {
         if partition.is_importing {
             return Ok(());
         }
-        let exported = partition.exported.as_ref();
+        let saved = partition.saved.as_ref();
         let end = open.log.log_end_offset();
-        let cut_end = exported.map_or(0, |log| log.end_offset);
-        let is_short = end < cut_end || exported.is_some_and(|log| log.stale_since_ms.is_some());
+        let cut_end = saved.map_or(0, |log| log.end_offset);
+        let is_short = end < cut_end || saved.is_some_and(|log| log.stale_since_ms.is_some());
         let rebuilt = Rebuilt {
             id: &partition.id,
             cut_end,

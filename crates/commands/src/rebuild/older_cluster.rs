@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, bucket_options};
 use strandline_config::BrokerConfig;
+use strandline_cut::{CutStore, LivenessCheck};
 use strandline_env::Clock;
 use strandline_metadata::{Reading, retired};
-use strandline_node::bucket_options;
-use strandline_recovery::{Catalogue, LivenessCheck};
 
 use crate::liveness;
 use crate::rebuild::source;
@@ -21,15 +20,15 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Returns `true` if the bucket holds an older cluster of this node that has topics, and has stopped.
 pub async fn has_lost_older_cluster(config: &BrokerConfig) -> bool {
     let has_stopped = async {
-        let catalogue = find(config).await?;
-        liveness::has_stopped(&LivenessCheck::take(&catalogue, &[]).await.ok()?)
+        let cut_store = find(config).await?;
+        liveness::has_stopped(&LivenessCheck::take(&cut_store, &[]).await.ok()?)
             .await
             .ok()
     };
     config.settings.remote_log_storage_system_enable && has_stopped.await == Some(true)
 }
 
-async fn find(config: &BrokerConfig) -> Option<Catalogue> {
+async fn find(config: &BrokerConfig) -> Option<CutStore> {
     let wanted = config.strandline.cluster_id.as_deref();
     let clock = Clock::system();
     let options = bucket_options(config, &clock);
@@ -37,8 +36,8 @@ async fn find(config: &BrokerConfig) -> Option<Catalogue> {
         Bucket::open_existing(&config.store_url, options, &mut Registry::default()).ok()?;
     let chosen = clock.timeout(LIST_TIMEOUT, source::choose_cluster(&bucket, wanted));
     let id = chosen.await.ok()?.ok()?;
-    let catalogue = Catalogue::new(bucket, &id);
-    let source = source::read(&catalogue, &id, None, config).await.ok()?;
+    let cut_store = CutStore::new(bucket, &id);
+    let source = source::read(&cut_store, &id, None, config).await.ok()?;
     let is_older = retired::reading(&source.image) == Reading::Older;
-    (is_older && !source.cut.topics.is_empty()).then_some(catalogue)
+    (is_older && !source.cut.topics.is_empty()).then_some(cut_store)
 }

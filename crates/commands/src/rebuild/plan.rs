@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, TopicConfig};
+use strandline_cut::{ChainRange, Content, CutLog, Layout, ObjectId};
 use strandline_hosting::topic_config;
 use strandline_metadata::{Image, Record, RemoveTopicRecord, TopicRecord};
-use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, ObjectId};
 use strandline_tiering::{Leadership, RemotePartition, RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicName, TopicPartition};
 
@@ -35,7 +35,7 @@ pub(super) struct Planned {
     pub(super) id: TopicPartition,
     pub(super) topic_id: TopicId,
     /// `None` if the partition is newer than the cut.
-    pub(super) exported: Option<ExportedLog>,
+    pub(super) saved: Option<CutLog>,
     /// `None` if the partition is not tiered.
     pub(super) chain: Option<Chain>,
     /// The epoch of the rebuild's own writes. It is above all epochs of the old cluster.
@@ -110,15 +110,15 @@ impl Planned {
     /// Computes the layout from the chain as it is known now.
     pub(super) fn lay_out(&mut self, lost: &HashSet<ObjectId>) {
         self.layout = layout(
-            self.exported.as_ref(),
+            self.saved.as_ref(),
             self.chain.as_ref(),
             self.chain_end,
             lost,
         );
     }
 
-    fn chain_range(&self) -> Option<(ChainRange, &ExportedLog)> {
-        let (chain, log) = self.chain.as_ref().zip(self.exported.as_ref())?;
+    fn chain_range(&self) -> Option<(ChainRange, &CutLog)> {
+        let (chain, log) = self.chain.as_ref().zip(self.saved.as_ref())?;
         Some((ChainRange::of(&chain.remote.view(), log), log))
     }
 
@@ -131,17 +131,17 @@ impl Planned {
     /// Returns `true` if the partition lacks records that were committed before the recovery point.
     pub(super) fn is_incomplete(&self) -> bool {
         let is_stale = self
-            .exported
+            .saved
             .as_ref()
             .is_some_and(|log| log.stale_since_ms.is_some());
         is_stale || self.layout.missing().next().is_some()
     }
 
     /// Returns `true` if the partition is stale, but has exactly the state of an earlier cut.
-    /// An export that has failed midway leaves it short, with a later high watermark.
+    /// An upload that has failed midway leaves it short, with a later high watermark.
     pub(super) fn is_from_earlier_cut(&self) -> bool {
-        let is_unchanged = |log: &ExportedLog| log.stale_since_ms.is_some() && !log.is_short();
-        self.exported.as_ref().is_some_and(is_unchanged)
+        let is_unchanged = |log: &CutLog| log.stale_since_ms.is_some() && !log.is_short();
+        self.saved.as_ref().is_some_and(is_unchanged)
             && !self.layout.is_damaged
             && self.layout.missing().next().is_none()
             && !self.has_other_records()
@@ -161,7 +161,7 @@ impl Planned {
                     .max_timestamp,
             )
         };
-        match &self.exported {
+        match &self.saved {
             _ if self.layout.is_damaged => 0,
             Some(log) if self.layout.missing_at_end.is_none() => {
                 log.stale_since_ms.unwrap_or(of_cluster_ms)
@@ -179,12 +179,12 @@ impl Planned {
 }
 
 fn layout(
-    log: Option<&ExportedLog>,
+    log: Option<&CutLog>,
     chain: Option<&Chain>,
     chain_end: Option<Offset>,
     lost: &HashSet<ObjectId>,
 ) -> Layout {
-    let none = ExportedLog::default();
+    let none = CutLog::default();
     let log = log.unwrap_or(&none);
     let mut chain = chain
         .map(|chain| ChainRange::of(&chain.remote.view(), log))
@@ -249,16 +249,16 @@ impl Planner<'_> {
                     .as_ref()
                     .map_or(0, |chain| chain.remote.view().manifest().leader_epoch);
                 let chain = chain.filter(|_| tiered.contains(&key) || with_history.contains(&key));
-                let exported = self.source.cut.log(topic.id(), index).cloned();
+                let saved = self.source.cut.log(topic.id(), index).cloned();
                 partitions.push(Planned {
                     id: TopicPartition::new(topic.name().clone(), index),
                     topic_id: topic.id(),
                     epoch: seen.max(partition.leader_epoch).saturating_add(margin),
-                    layout: layout(exported.as_ref(), chain.as_ref(), None, lost),
+                    layout: layout(saved.as_ref(), chain.as_ref(), None, lost),
                     chain_end: None,
                     is_importing: topic.import().is_some(),
                     is_compacted: config.cleanup_policy.compact,
-                    exported,
+                    saved,
                     chain,
                 });
             }
@@ -434,7 +434,7 @@ impl Planner<'_> {
                     continue;
                 };
                 notes.push(format!(
-                    "topic {name} is newer than the catalogue: it returns with its tiered records, {count} partitions and unlimited retention. Set its settings again"
+                    "topic {name} is newer than the cut: it returns with its tiered records, {count} partitions and unlimited retention. Set its settings again"
                 ));
                 records.push(Record::Topic(TopicRecord {
                     name: name.clone(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strandline_recovery::registry;
+use strandline_cut::registry;
 
 use crate::rebuild::plan::{Plan, Planned};
 
@@ -21,7 +21,7 @@ struct Facts<'a> {
 pub(super) fn warning(plan: &Plan) -> String {
     let facts = |partition: &'_ Planned| {
         let topic = plan.image.topics().by_id(partition.topic_id)?;
-        let cut_end = partition.exported.as_ref().map_or(0, |log| log.end_offset);
+        let cut_end = partition.saved.as_ref().map_or(0, |log| log.end_offset);
         Some(Facts {
             topic: topic.name().as_str(),
             is_compacted_and_single: partition.is_compacted && topic.partitions().len() == 1,

@@ -4,12 +4,9 @@ use std::sync::Arc;
 
 use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, Secret};
-use strandline_metadata::{CutMetadata, Image, Record, SaferSettings};
-use strandline_node::exported_image::{self, ImageError};
-use strandline_node::features;
-use strandline_recovery::{
-    Catalogue, Cut, KeptCuts, ObjectId, RecoveryError, StoredObject, without_drills,
-};
+use strandline_cut::stored_image::{self, ImageError};
+use strandline_cut::{Cut, CutError, CutStore, KeptCuts, ObjectId, StoredObject, without_drills};
+use strandline_metadata::{CutMetadata, Image, Record, SaferSettings, features};
 use strandline_types::BrokerId;
 
 use crate::rebuild::access;
@@ -27,7 +24,7 @@ pub(super) struct Source {
     pub(super) recovery_point_ms: i64,
     /// Why newer cuts were skipped.
     pub(super) damage: Vec<String>,
-    /// The password settings that the catalogue lacks.
+    /// The password settings that the cut lacks.
     pub(super) omitted: Vec<String>,
     /// The newest cut, if the operator has chosen an older one.
     pub(super) skipped: Option<Cut>,
@@ -38,7 +35,7 @@ pub(super) async fn choose_cluster(
     bucket: &Arc<Bucket>,
     wanted: Option<&str>,
 ) -> Result<String, RebuildError> {
-    let found = Catalogue::clusters(bucket).await?;
+    let found = CutStore::clusters(bucket).await?;
     let url = bucket.url();
     let list = found.join(", ");
     let found = match wanted {
@@ -47,10 +44,10 @@ pub(super) async fn choose_cluster(
     };
     Err(RebuildError::Refused(match (wanted, found.as_slice()) {
         (_, []) => format!(
-            "{url} has no recovery catalogue: check the URL. A cluster exports one unless strandline.recovery.interval.ms is 0"
+            "{url} has no cut: check the URL. A cluster takes cuts unless strandline.recovery.interval.ms is 0"
         ),
         (Some(id), _) if found.iter().any(|found_id| found_id == id) => return Ok(id.to_owned()),
-        (Some(id), _) => format!("{url} has no recovery catalogue of cluster {id}, only of {list}"),
+        (Some(id), _) => format!("{url} has no cut of cluster {id}, only of {list}"),
         (None, [id]) => return Ok(id.clone()),
         (None, _) => format!("{url} holds the clusters {list}: choose one with --cluster"),
     }))
@@ -61,7 +58,7 @@ pub(super) async fn name_skipped_copies(
     bucket: &Arc<Bucket>,
     chosen: &str,
 ) -> Result<(), RebuildError> {
-    let all = Catalogue::clusters(bucket).await?;
+    let all = CutStore::clusters(bucket).await?;
     for id in all.iter().filter(|id| *id != chosen) {
         print(&format!(
             "Note: the bucket also holds the copy {id}, which 'strandline copies' can delete."
@@ -72,24 +69,24 @@ pub(super) async fn name_skipped_copies(
 
 /// Reads the cut with this number, or else the newest one.
 pub(super) async fn read(
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     cluster_id: &str,
     number: Option<u64>,
     config: &BrokerConfig,
 ) -> Result<Source, RebuildError> {
-    let newest = read_newest(catalogue, cluster_id, config).await?;
+    let newest = read_newest(cut_store, cluster_id, config).await?;
     let Some(number) = number.filter(|number| *number != newest.cut.number) else {
         return Ok(newest);
     };
-    let kept = KeptCuts(catalogue).numbers().await?;
+    let kept = KeptCuts(cut_store).numbers().await?;
     if !kept.contains(&number) {
         return Err(RebuildError::Refused(format!(
             "cut {number} is not kept: choose the newest cut ({}), or one of {kept:?}",
             newest.cut.number
         )));
     }
-    let mut cut = KeptCuts(catalogue).read(number).await?;
-    let (image, _) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
+    let mut cut = KeptCuts(cut_store).read(number).await?;
+    let (image, _) = image_of(&cut_store.get(&cut.metadata).await?, cluster_id, config)?;
     let image = access::with_newest(&image, &newest.image, config.settings.allows_without_acl)?;
     // H-1: the chains also have the records that only later settings have kept.
     let newer = CutMetadata {
@@ -97,7 +94,7 @@ pub(super) async fn read(
         taken_ms: newest.cut.taken_ms,
     };
     let node_id = BrokerId(config.settings.node_id);
-    let own_retention = exported_image::own_retention(config);
+    let own_retention = stored_image::own_retention(config);
     let safer = SaferSettings::find(&image, &newer, node_id, own_retention);
     let image = image.after(&Vec::from_iter(
         safer.iter().flat_map(|setting| setting.records(&image)),
@@ -121,23 +118,23 @@ pub(super) async fn read(
 }
 
 /// Writes the source's metadata for the next cut.
-pub(super) async fn export_metadata(
-    catalogue: &Catalogue,
+pub(super) async fn save_metadata(
+    cut_store: &CutStore,
     source: &Source,
     config: &BrokerConfig,
-) -> Result<StoredObject, RecoveryError> {
+) -> Result<StoredObject, CutError> {
     let secret = config
         .strandline
         .recovery_secret
         .as_ref()
         .map(Secret::expose);
-    let records = exported_image::encode(&source.image, secret.is_some());
-    let content = exported_image::wrap(records, secret).ok_or(RecoveryError::Cancelled)?;
+    let records = stored_image::encode(&source.image, secret.is_some());
+    let content = stored_image::wrap(records, secret).ok_or(CutError::Cancelled)?;
     let id = ObjectId {
         cut: source.newest + 1,
         random: strandline_env::random(),
     };
-    catalogue.put(id, vec![content.into()]).await
+    cut_store.put(id, vec![content.into()]).await
 }
 
 /// Decodes a cut's metadata. Also returns the password settings that it lacks.
@@ -147,7 +144,7 @@ fn image_of(
     config: &BrokerConfig,
 ) -> Result<(Image, Vec<String>), RebuildError> {
     let secret = config.strandline.recovery_secret.as_ref();
-    let records = exported_image::decode(object, secret.map(Secret::expose))?;
+    let records = stored_image::decode(object, secret.map(Secret::expose))?;
     let image = Image::empty(cluster_id).after(&records)?;
     check_features(&image)?;
     Ok((image, records.iter().filter_map(omitted).collect()))
@@ -155,13 +152,13 @@ fn image_of(
 
 /// Reads the newest cut whose metadata is intact.
 async fn read_newest(
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     cluster_id: &str,
     config: &BrokerConfig,
 ) -> Result<Source, RebuildError> {
     // The heartbeat is read first, so the listing has the cut that it names.
-    let heartbeat = catalogue.heartbeat().await?.and_then(|stored| stored.0);
-    let numbers = catalogue.numbers().await?;
+    let heartbeat = cut_store.heartbeat().await?.and_then(|stored| stored.0);
+    let numbers = cut_store.numbers().await?;
     let mut damage = Vec::new();
     if let Some(newer) =
         heartbeat.filter(|heartbeat| heartbeat.cut > numbers.last().copied().unwrap_or(0))
@@ -170,8 +167,8 @@ async fn read_newest(
     }
     for number in numbers.iter().rev() {
         let read = async {
-            let cut = catalogue.read(*number).await?;
-            Ok::<_, RecoveryError>((catalogue.get(&cut.metadata).await?, cut))
+            let cut = cut_store.read(*number).await?;
+            Ok::<_, CutError>((cut_store.get(&cut.metadata).await?, cut))
         };
         let (object, mut cut) = match read.await {
             Err(error) if error.is_loss() => {
@@ -198,7 +195,7 @@ async fn read_newest(
     }
     damage.dedup();
     Err(RebuildError::Refused(format!(
-        "the recovery catalogue has no intact cut: {}",
+        "the bucket has no intact cut: {}",
         damage.join("; ")
     )))
 }

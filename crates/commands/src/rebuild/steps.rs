@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_cut::{Cut, CutError, CutStore, ObjectId, Piece};
 use strandline_env::spawn_blocking;
 use strandline_hosting::{log_config, need_of_producers, start_after_chain, topic_config};
 use strandline_log::{LeaderEpochs, RemoteStart};
-use strandline_recovery::{Catalogue, Cut, ObjectId, Piece, RecoveryError};
 use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
 use strandline_types::Offset;
 
@@ -23,7 +23,7 @@ const SPLIT_BYTES: usize = 16 << 20;
 
 /// Downloads the objects that the plan needs. Returns those that are missing or damaged.
 pub(super) async fn download(
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     cut: &Cut,
     plan: &Plan,
     spool: &Path,
@@ -34,10 +34,10 @@ pub(super) async fn download(
         .iter()
         .flat_map(|partition| &partition.layout.pieces);
     let needed: BTreeSet<_> = pieces.map(|piece| piece.object).collect();
-    progress.begin("downloading the catalogue", needed.len());
+    progress.begin("downloading the cut", needed.len());
     let downloads =
         stream::iter(needed.iter().filter_map(|id| cut.objects.get(id))).map(|object| async move {
-            let bytes = match catalogue.get(object).await {
+            let bytes = match cut_store.get(object).await {
                 Err(error) if error.is_loss() => {
                     print(&format!("Note: {error}"));
                     return Ok(Some(object.id));
@@ -70,7 +70,7 @@ pub(super) async fn split_segments(
         let Some(chain) = &partition.chain else {
             continue;
         };
-        let Some(log) = &mut partition.exported else {
+        let Some(log) = &mut partition.saved else {
             continue;
         };
         let view = chain.remote.view();
@@ -119,14 +119,14 @@ pub(super) async fn split_segments(
 
 /// Returns a note for each partition whose transactions need a missing or damaged segment object.
 pub(super) async fn check_producers(
-    catalogue: &Catalogue,
+    cut_store: &CutStore,
     plan: &Plan,
 ) -> Result<Vec<String>, RebuildError> {
     let checks = stream::iter(&plan.partitions).map(|partition| async move {
-        let exported = partition.exported.as_ref();
+        let saved = partition.saved.as_ref();
         // An idle partition needs no request.
         let is_idle = |chain: &Chain| {
-            exported.is_some_and(|log| {
+            saved.is_some_and(|log| {
                 log.pieces.is_empty() && Some(log.end_offset) == chain.end_offset()
             })
         };
@@ -140,7 +140,7 @@ pub(super) async fn check_producers(
         let Some(end) = start_after_chain(&chain.remote).await? else {
             return Ok(None);
         };
-        let need = match need_of_producers(catalogue, exported, &end).await {
+        let need = match need_of_producers(cut_store, saved, &end).await {
             Err(error) if error.is_loss() => Some(error.to_string()),
             need => need?,
         };
@@ -293,5 +293,5 @@ async fn blocking(
 ) -> Result<(), RebuildError> {
     spawn_blocking(work)
         .await
-        .map_err(|_| RecoveryError::Cancelled)?
+        .map_err(|_| CutError::Cancelled)?
 }

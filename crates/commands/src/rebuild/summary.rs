@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use strandline_cut::Content;
 use strandline_metadata::Image;
-use strandline_recovery::Content;
 
 use crate::progress::{count, time};
 use crate::rebuild::plan::{Plan, Planned};
@@ -33,7 +33,7 @@ pub(super) fn plan(source: &Source, plan: &Plan) -> String {
     let omitted = source
         .omitted
         .iter()
-        .map(|name| format!("the password setting {name} was not exported: set it again"));
+        .map(|name| format!("the password setting {name} is not in the cut: set it again"));
     for note in source
         .damage
         .iter()
@@ -80,7 +80,7 @@ fn cause(source: &Source, partition: &Planned) -> Option<&'static str> {
     partition.layout.missing_at_end.as_ref()?;
     let own = source.image.configs().topic(&partition.id.topic);
     let paused = own.and_then(|own| own.get("remote.log.copy.disable"));
-    match partition.exported.as_ref()?.content {
+    match partition.saved.as_ref()?.content {
         Content::Nothing => Some("it was neither tiered nor compacted"),
         Content::OnlyTiered
             if paused.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) =>
@@ -116,8 +116,8 @@ pub(super) fn partitions<'a>(
 fn missing(partition: &Planned) -> String {
     let layout = &partition.layout;
     let mut parts = Vec::new();
-    let Some(log) = &partition.exported else {
-        return "un-tiered records (the partition is newer than the catalogue)".to_owned();
+    let Some(log) = &partition.saved else {
+        return "un-tiered records (the partition is newer than the cut)".to_owned();
     };
     if let Some(range) = &layout.missing_in_chain {
         parts.push(format!(
@@ -128,18 +128,18 @@ fn missing(partition: &Planned) -> String {
     }
     if let Some(range) = &layout.missing_at_end {
         let why = match log.content {
-            _ if log.stale_since_ms.is_some() && !layout.is_damaged => "they could not be exported",
+            _ if log.stale_since_ms.is_some() && !layout.is_damaged => {
+                "they could not be saved in a cut"
+            }
             _ if partition.has_other_records() => "a later leader has used these offsets again",
             Content::Nothing => "the topic is neither tiered nor compacted",
-            Content::OnlyTiered => "un-tiered records were not exported",
-            Content::Compacted | Content::Untiered => {
-                "an object of the catalogue is missing or damaged"
-            }
+            Content::OnlyTiered => "un-tiered records were not in the cut",
+            Content::Compacted | Content::Untiered => "an object of the cut is missing or damaged",
         };
         parts.push(format!("{} to {} ({why})", range.start, range.end - 1));
     }
     if log.stale_since_ms.is_some() {
-        parts.push("later records (its last export failed)".to_owned());
+        parts.push("later records (its last cut failed)".to_owned());
     }
     if parts.is_empty() {
         "-".to_owned()

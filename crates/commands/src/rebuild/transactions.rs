@@ -39,7 +39,7 @@ pub(super) struct Rebuilt<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Point {
     pub(super) ms: i64,
-    /// Whether the catalogue has exactly the partition's state in the cut of this time.
+    /// Whether the bucket has exactly the partition's state in the cut of this time.
     pub(super) is_cut: bool,
 }
 

@@ -7,7 +7,7 @@ use crate::topic::{Overrides, TopicConfig, topic_setting};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
-/// With a cut, a scan of the scheduler and a commit to the catalogue, a row takes less than five minutes.
+/// With a cut, a scan of the scheduler and a commit to the Iceberg catalogue, a row takes less than five minutes.
 const TABLE_DELAY_MS: i64 = 120_000;
 /// The default of `local.retention.ms`.
 pub(crate) const LOCAL_RETENTION_MS: i64 = HOUR_MS;
@@ -37,7 +37,7 @@ impl CheapDefaults {
         let is_shortened = !is_set("local.retention.ms")
             && !is_set("local.retention.bytes")
             && !(0..=LOCAL_RETENTION_MS).contains(&topic.retention_ms);
-        // Without the export, the delay is the recovery point. For a table, it is the freshness.
+        // Without cuts, the delay is the recovery point. For a table, it is the freshness.
         let may_wait = broker.strandline.recovery_interval_ms > 0
             && broker.strandline.recovery_untiered_enable;
         let has_table = topic.strandline_table_format != TableFormat::None;

@@ -2,11 +2,11 @@
 
 use axum::response::Response;
 use strandline_client::{RequestMode, To, calls};
-use strandline_metadata::METADATA_VERSION;
 #[cfg(test)]
 use strandline_reports::clients::Connections;
 use strandline_reports::clients::{ClientQuery, Dimension, Disconnect, Disconnection, Selection};
 use strandline_types::AclOperation::{Alter, Describe};
+use strandline_types::METADATA_VERSION;
 use strandline_types::Resource;
 
 use crate::api::call::Call;

@@ -7,8 +7,8 @@ use serde_json::json;
 use strandline_client::group_offsets::{self, ByTopic};
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::{advice, worst};
-use strandline_node::text::position::Position;
 use strandline_security::AuditEvent;
+use strandline_text::position::Position;
 use strandline_types::AclOperation::{Describe, Read};
 use strandline_types::Resource;
 

@@ -3,10 +3,9 @@
 use axum::response::Response;
 use strandline_client::{advice, configs};
 use strandline_config::{
-    ConfigEntry, Overrides, TopicConfig, TopicKind, describe_topic, topic_setting,
+    ConfigEntry, Overrides, TopicConfig, TopicKind, describe_topic, setting_text, topic_setting,
 };
 use strandline_metadata::TopicImage;
-use strandline_node::text::setting;
 use strandline_types::{AclOperation, Resource};
 
 use crate::api::call::Call;
@@ -30,7 +29,7 @@ pub(super) async fn get_settings(call: Call) -> Result<Response> {
         display: config
             .value
             .as_ref()
-            .and_then(|value| setting::with_unit(&config.name, value)),
+            .and_then(|value| setting_text::with_unit(&config.name, value)),
         source: match config.config_source {
             1 => Source::Topic,
             2 => Source::Broker,
@@ -168,6 +167,6 @@ async fn predict(call: &Call, topic: &TopicImage, limits: Limits) -> Result<Remo
 }
 
 pub(super) fn without_unit(name: &str, value: &str) -> Result<String> {
-    setting::parse_value(name, value.trim())
+    setting_text::parse_value(name, value.trim())
         .map_err(|why| ErrorKind::Invalid.with(format!("{name} {why}")))
 }

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use strandline_calls::index::IndexReport;
 use strandline_hosting::topic_config;
 use strandline_metadata::{Image, PartitionImage, TopicImage};
-use strandline_node::index_messages::IndexReport;
 use strandline_types::AclOperation::{Describe, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId};
 

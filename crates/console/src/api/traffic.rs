@@ -1,7 +1,7 @@
 //! Reports the traffic of the cluster or of a topic. Its sums cover only the topics that the caller may describe.
 
 use axum::response::Response;
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_types::AclOperation::Describe;
 use strandline_types::BrokerId;
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use axum::response::Response;
+use strandline_calls::commands::{ListRewinds, ListUndo, Undelete, Undo};
+use strandline_calls::history::{Cause, Undoable};
 use strandline_client::{Client as _, RequestMode, To, calls, rewinds};
 use strandline_hosting::registry_warning;
-use strandline_node::call::commands::{ListRewinds, ListUndo, Undelete, Undo};
-use strandline_node::history_messages::{Cause, Undoable};
 use strandline_reports::undo::{self, Restored};
 
 use crate::api::call::{Call, done};
@@ -127,7 +127,7 @@ async fn entries(call: &Call, topic: Option<&str>) -> Result<Vec<Undoable>> {
 
 async fn send<C>(call: &Call, command: C) -> Result<C::Reply>
 where
-    C: strandline_node::call::Call,
+    C: strandline_calls::Call,
 {
     let level = call.client.metadata_level(To::Any).await?;
     Ok(calls::send(&call.client, To::Any, &command, RequestMode::Plain, level).await??)

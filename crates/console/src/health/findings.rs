@@ -111,7 +111,7 @@ const FAULTS: [Fault; 16] = [
     (
         |status| status.recovery.kept_cuts > 0,
         Warning,
-        "The export keeps cuts with records that partitions have lost",
+        "The cluster keeps cuts with records that partitions have lost",
         "Read the records that you need from a copy of the cluster, and then purge the cuts.",
         "strandline cut --list",
     ),

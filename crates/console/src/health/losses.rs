@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strandline_hosting::Exposure;
-use strandline_node::text::units::spell_duration;
+use strandline_config::units::spell_duration;
+use strandline_cut_writer::Exposure;
 use strandline_reports::health::{Finding, Severity};
 
 use crate::reports::messages::Loss;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strandline_node::addresses::SharedAddress;
+use strandline_metadata::addresses::SharedAddress;
 use strandline_reports::health::Severity::Critical;
 use strandline_reports::health::{Finding, brokers};
 use strandline_types::BrokerId;

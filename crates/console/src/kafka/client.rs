@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_calls::Refusal;
 use strandline_client::{Error, Message, RequestMode, Result, To, versions};
 use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
-use strandline_node::call::Refusal;
-use strandline_node::features::{METADATA_VERSION, require_share_groups};
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
+use strandline_metadata::features::require_share_groups;
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, METADATA_VERSION};
 use strandline_wire::{Api, decode_response, encode_request};
 
 use crate::backend::{Caller, Node};

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_client::cursor::Cursor;
 use strandline_client::partitions::{
     self, EARLIEST, EARLIEST_LOCAL, FetchLimits, LATEST, Lookup, Scanned, Search,
 };
 use strandline_metadata::TopicImage;
-use strandline_node::cursor::Cursor;
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_types::{BrokerId, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 

@@ -18,7 +18,7 @@ pub(crate) struct History {
     pub(crate) cost: Cost,
     /// The number of matching topics that these sums cover only in part.
     pub(crate) incomplete_topics: usize,
-    /// The monthly fees that belong to no topic, mainly of the recovery export. Null without DESCRIBE on the cluster.
+    /// The monthly fees that belong to no topic, mainly of the cuts. Null without DESCRIBE on the cluster.
     pub(crate) shared_fees: Option<f64>,
     /// The cost of the whole cluster, whichever topics match. Null with `topic`, and without DESCRIBE on the cluster.
     pub(crate) bill: Option<Bill>,

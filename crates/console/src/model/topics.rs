@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use strandline_node::index_messages::IndexReport;
+use strandline_calls::index::IndexReport;
 use strandline_reports::cost::Prices;
 
 use crate::model::lists::{Freshness, Paging};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use serde::de::DeserializeOwned;
-use strandline_node::call::Refusal;
+use strandline_calls::Refusal;
 use strandline_reports::clients::{
     ClientDelays, ClientQuery, Clients, Connections, Disconnection, MAX_CLIENT_ROWS, Selection,
 };

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_hosting::{Partition, health};
 use strandline_reports::cost::{Items, Payer, Sheet};
 use strandline_types::TopicId;

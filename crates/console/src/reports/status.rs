@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
-use strandline_hosting::tiering::lag;
-use strandline_hosting::{PartitionError, health, history, repair, unprotected_topics};
+use strandline_cut_writer::unprotected_topics;
+use strandline_hosting::tier_state::lag;
+use strandline_hosting::{PartitionError, health, late_topics, repair};
 use strandline_reports::health::Disk;
 use strandline_types::TopicPartition;
 
@@ -74,7 +75,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         damaged_in_bucket: damage.in_bucket,
         scrubbed_ms: damage.scrubbed_ms,
         import_lag_ms: node.backend.import_lag_ms(),
-        late_topics: history::late_topics(&host.replicas).into_keys().collect(),
+        late_topics: late_topics(&host.replicas).into_keys().collect(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_ms,
         disks: disks.collect(),

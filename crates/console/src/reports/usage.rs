@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_hosting::Partition;
 use strandline_hosting::index::reach;
-use strandline_hosting::tiering::lag;
+use strandline_hosting::tier_state::lag;
 use strandline_types::TopicId;
 
 use crate::backend::Node;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use futures::future::try_join_all;
-use strandline_node::cursor::Cursor;
-use strandline_node::text::json_line;
+use strandline_client::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::Texts;
+use strandline_text::json_line;
 
 use crate::error::{ErrorKind, Result};
 use crate::kafka::partitions::Place;

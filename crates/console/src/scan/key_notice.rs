@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_node::cursor::Cursor;
+use strandline_client::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 use strandline_search::{KeyEncoding, KeyForm, has_padded_key};

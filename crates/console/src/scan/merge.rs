@@ -167,7 +167,7 @@ impl Merge {
 mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use strandline_node::skips::Skips;
+    use strandline_calls::skips::Skips;
 
     use super::*;
 

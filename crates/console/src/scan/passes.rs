@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use strandline_calls::skips::Skips;
 use strandline_client::Client as _;
 use strandline_client::catch_up::{self, CatchUp, Step};
 use strandline_client::partitions::Offsets;
 use strandline_hosting::topic_config;
-use strandline_node::skips::Skips;
 
 use crate::error::{ErrorKind, Result};
 use crate::kafka::partitions::Partitions;

@@ -2,9 +2,9 @@
 
 use std::ops::{Range, RangeInclusive};
 
+use strandline_calls::skips::{SkipQuery, Skips};
 use strandline_client::partitions::{LATEST, Lookup, Offsets};
-use strandline_node::skips::{SkipQuery, Skips};
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_types::Offset;
 
 use crate::error::{ErrorKind, Result};

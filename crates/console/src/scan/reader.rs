@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strandline_client::cursor::Cursor;
 use strandline_client::partitions::EARLIEST;
 use strandline_client::{Client as _, Retry, check, only};
-use strandline_node::cursor::Cursor;
 use strandline_search::Indexer;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;

@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
+use strandline_client::cursor::Cursor;
 use strandline_client::only;
-use strandline_node::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 use strandline_types::Offset;

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use strandline_calls::skips::Skips;
 use strandline_client::Retry;
-use strandline_node::cursor::Cursor;
-use strandline_node::skips::Skips;
+use strandline_client::cursor::Cursor;
 use strandline_types::{BrokerId, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 

@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_node::cursor::Cursor;
-use strandline_node::search::{SCAN_TAG, ScanReport};
+use strandline_calls::search::{SCAN_TAG, ScanReport};
+use strandline_client::cursor::Cursor;
 use strandline_records::{BatchHeader, Record};
 use strandline_schemas::{
     Frame, Part, Registry, RegistryUnavailable, Resolved, Texts, Undecodable,

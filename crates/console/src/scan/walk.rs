@@ -6,7 +6,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use strandline_node::cursor::Cursor;
+use strandline_client::cursor::Cursor;
 use strandline_types::Offset;
 
 use crate::scan::matches::{Match, Matches};

@@ -136,13 +136,18 @@ impl LogDirs {
     }
 
     /// Returns the directories that have not failed.
-    pub(crate) fn online(&self) -> impl Iterator<Item = &Arc<LogDir>> {
+    pub fn online(&self) -> impl Iterator<Item = &Arc<LogDir>> {
         self.open.iter().filter(|dir| !dir.is_offline())
     }
 
     /// Returns the paths of the directories that could not be opened at startup.
     pub fn lost(&self) -> impl Iterator<Item = &Path> {
         self.lost.iter().map(|lost| lost.path.as_path())
+    }
+
+    /// Returns the number of logs that are offline because they have broken an invariant.
+    pub fn halted_logs(&self) -> usize {
+        self.open.iter().map(|dir| dir.halted_logs()).sum()
     }
 
     /// Returns the number of offline directories.

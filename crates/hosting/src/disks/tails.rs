@@ -13,15 +13,15 @@ use tokio::sync::Notify;
 use crate::disks::log_dirs::LogDirs;
 
 /// Returns the settings of a deleted topic if a cut takes its last records.
-pub fn exported_config(kept: &KeptTopicRecord, broker: &BrokerConfig) -> Option<TopicConfig> {
+pub fn saved_config(kept: &KeptTopicRecord, broker: &BrokerConfig) -> Option<TopicConfig> {
     let overrides = kept.configs.iter().cloned().collect();
     let topic = TopicConfig::resolve_stored(&overrides, broker, TopicKind::User).0;
-    (is_exported(&topic, broker) && !kept.holders.is_empty() && !kept.window.is_purging)
+    (is_saved(&topic, broker) && !kept.holders.is_empty() && !kept.window.is_purging)
         .then_some(topic)
 }
 
 /// Returns `true` if all records of a topic with these settings can return after its deletion.
-pub fn is_exported(topic: &TopicConfig, broker: &BrokerConfig) -> bool {
+pub fn is_saved(topic: &TopicConfig, broker: &BrokerConfig) -> bool {
     let ours = &broker.strandline;
     let has_records = match topic.remote_storage_enable {
         true => ours.recovery_untiered_enable && !topic.remote_log_copy_disable,
@@ -41,7 +41,7 @@ pub fn kept_config(
     let holders = kept.holders.get(usize::try_from(index).ok()?)?;
     holders
         .contains(&BrokerId(broker.settings.node_id))
-        .then(|| exported_config(kept, broker))?
+        .then(|| saved_config(kept, broker))?
 }
 
 /// This broker's kept logs.
@@ -49,11 +49,12 @@ pub fn kept_config(
 pub struct Tails {
     /// An undelete that gives up a log, and a second deletion, can leave several of a partition.
     logs: Mutex<HashMap<(TopicId, i32), Vec<KeptLog>>>,
-    /// The offset from which an export could not read a partition's log.
-    pub(crate) damaged_at: Mutex<HashMap<(TopicId, i32), Offset>>,
-    pub(crate) added: Notify,
+    /// The offset from which a cut could not read a partition's log.
+    pub damaged_at: Mutex<HashMap<(TopicId, i32), Offset>>,
+    /// Notified when a log is kept.
+    pub added: Notify,
     /// Held while a log is open or being removed.
-    pub(crate) in_use: tokio::sync::Mutex<()>,
+    pub in_use: tokio::sync::Mutex<()>,
 }
 
 impl Tails {
@@ -105,7 +106,8 @@ impl Tails {
         !same.is_empty()
     }
 
-    pub(crate) fn of(&self, key: (TopicId, i32)) -> Vec<KeptLog> {
+    /// Returns the kept logs of a partition.
+    pub fn of(&self, key: (TopicId, i32)) -> Vec<KeptLog> {
         self.logs.lock().get(&key).cloned().unwrap_or_default()
     }
 
@@ -125,6 +127,7 @@ impl Tails {
     }
 }
 
-pub(crate) fn dir_of<'a>(dirs: &'a LogDirs, log: &KeptLog) -> Option<&'a Arc<LogDir>> {
+/// Returns the online directory that has this log.
+pub fn dir_of<'a>(dirs: &'a LogDirs, log: &KeptLog) -> Option<&'a Arc<LogDir>> {
     dirs.online().find(|dir| dir.has_kept(log))
 }

@@ -172,7 +172,7 @@ impl UnsettledReplicas {
     }
 
     /// Returns `true` if the cluster's bucket may have records that the replica has lost.
-    pub(crate) fn may_be_exported(&self, key: Key) -> bool {
+    pub(crate) fn may_be_saved(&self, key: Key) -> bool {
         let state = self.state.lock();
         state.has_bucket && state.unsettled.contains(&key)
     }
@@ -253,7 +253,7 @@ pub fn note_settled(dir: &LogDir, generation: u64) -> Result<(), LogError> {
 }
 
 /// Returns `true` if the directory cannot have lost records since the broker's last run.
-pub(super) fn is_complete(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
+pub(crate) fn is_complete(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
     // If the last run shut down cleanly but the directory does not show that, the directory is a
     // snapshot taken during that run.
     let knows_end = !has_ended || dir.was_closed_cleanly();

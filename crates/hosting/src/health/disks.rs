@@ -8,8 +8,8 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_log::{DiskWatch, LogDir};
 
 use crate::health::hysteresis::Hysteresis;
-use crate::health::state::DirVerdict;
 use crate::host::Host;
+use crate::partition::health_state::DirVerdict;
 
 /// Producers wait for this check after a disk has filled. It shares its wake-ups with the quorum's checks.
 const CLUSTER_INTERVAL: Duration = Duration::from_millis(250);

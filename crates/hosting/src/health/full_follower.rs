@@ -5,8 +5,8 @@
 
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::health::survey::{Answer, NoAnswer, Question};
 use crate::partition::Partition;
+use crate::peers::{Answer, NoAnswer, Question};
 use crate::replication::follower::{Follower, FollowerPosition};
 use crate::replication::leader::Leader;
 

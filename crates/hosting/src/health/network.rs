@@ -10,9 +10,9 @@ use futures::future::join_all;
 use strandline_types::BrokerId;
 
 use crate::health::hysteresis::Hysteresis;
-use crate::health::state::Verdict;
-use crate::health::survey::{Answer, NoAnswer, PeerBrokers, Question};
 use crate::host::Host;
+use crate::partition::health_state::Verdict;
+use crate::peers::{Answer, NoAnswer, PeerBrokers, Question};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Fewer failed rounds may only mean that this process was stalled.

@@ -9,9 +9,9 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_metadata::BrokerHealth;
 
 use crate::health::disks;
-use crate::health::state::Verdict;
-use crate::health::survey::{Answer, PeerBrokers, Question};
 use crate::host::Host;
+use crate::partition::health_state::Verdict;
+use crate::peers::{Answer, PeerBrokers, Question};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A report is repeated after this time, because the controller may have changed.

@@ -9,9 +9,9 @@ use strandline_bucket::Activity;
 use strandline_partition::work::{Kind, Store};
 
 use crate::health::hysteresis::Hysteresis;
-use crate::health::state::Verdict;
-use crate::health::survey::{Answer, PeerBrokers, Question};
 use crate::host::Host;
+use crate::partition::health_state::Verdict;
+use crate::peers::{Answer, PeerBrokers, Question};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A test fails if it takes longer.

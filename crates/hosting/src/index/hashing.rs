@@ -7,17 +7,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
-use strandline_lake::bounded_records;
-use strandline_records::{Batch, Record, Records};
+use strandline_records::{Batch, Record, Records, bounded_records};
 use strandline_schemas::{Registry, RegistryUnavailable, Resolved, Texts, Wanted};
 use strandline_search::Indexer;
 use strandline_tiering::{RemotePartition, RunBuilder, TieringError};
 use strandline_types::Offset;
 
-use super::resources::IndexResources;
+use crate::partition::index_resources::IndexResources;
 use crate::partition::{Partition, PartitionError};
 use crate::reads::reader::Reader;
-use crate::repair::report;
+use crate::suspicion;
 
 const DISK_READ_BYTES: usize = 1 << 20;
 /// Other threads and tasks get the processor after this many bytes of batches.
@@ -165,7 +164,7 @@ impl Hasher<'_> {
                 false => error.into(),
             };
         }
-        report::suspect_object(self.partition, &error);
+        suspicion::suspect_object(self.partition, &error);
         match self.remote.view().segment_for_offset(offset).await {
             Ok(Some(segment)) => IndexError::Unreadable {
                 end_offset: segment.last_offset + 1,

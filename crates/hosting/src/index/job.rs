@@ -16,11 +16,11 @@ use strandline_types::Offset;
 use super::hashing::{Goal, Hasher, IndexError, complete_start};
 use super::plan::{Extents, MIN_RUN_BYTES, Memory, RUN_BYTES, Waiting};
 use super::ranges::{self, Ranges};
-use super::resources::IndexResources;
 use super::state::{Recent, TermIndex, limits_of};
 use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
+use crate::partition::index_resources::IndexResources;
 
 /// A light job hashes at most this many bytes of batches.
 const LIGHT_BYTES: u64 = 8 << 20;

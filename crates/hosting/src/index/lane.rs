@@ -8,20 +8,21 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use strandline_config::TopicConfig;
-use strandline_metadata::{INDEX_LEVEL, METADATA_VERSION, Metadata};
+use strandline_metadata::{INDEX_LEVEL, Metadata};
 use strandline_partition::work::{Key, Kind, Need, Outcome, Room, Store};
 use strandline_search::Indexer;
 use strandline_tiering::TieringError;
+use strandline_types::METADATA_VERSION;
 
 use super::hashing::IndexError;
 use super::job::{self, Backlog, IndexJob, OpenIndex};
 use super::plan::Memory;
-use super::resources::IndexResources;
 use super::state::{TermIndex, fields_of, fields_with};
 use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
-use crate::tiering::lineage;
+use crate::partition::index_resources::IndexResources;
+use crate::tier_state::lineage;
 use crate::work::scheduler::{Job, Scan, Work};
 
 /// A heavy job needs up to this much memory for its downloads and its new hashes.

@@ -20,7 +20,7 @@ use super::ranges::{self, Ranges};
 use super::state::{Origin, TermIndex, fields_of};
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
-use crate::tiering::lineage;
+use crate::tier_state::lineage;
 
 /// How long a search waits for the runs of records that are also on the disk.
 const LOCAL_WAIT_MS: i64 = 3000;

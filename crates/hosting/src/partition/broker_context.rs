@@ -7,24 +7,33 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_metadata::{ClusterImage, RewindHistory};
 use strandline_partition::tiering::budget::Budget;
-use strandline_partition::work::Pressures;
+use strandline_partition::work::{Memory, Pressures};
+use strandline_tiering::{JoinedRange, RemotePartition};
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Notify;
 
 use crate::disks::unsettled_replicas::UnsettledReplicas;
-use crate::health::state::HealthState;
-use crate::index::resources::IndexResources;
 use crate::partition::changed::Changed;
 use crate::partition::client_load::ClientLoad;
 use crate::partition::copies::Copies;
+use crate::partition::health_state::HealthState;
+use crate::partition::index_resources::IndexResources;
 use crate::partition::produce_throttle::ProduceThrottle;
 use crate::partition::suspected_damage::SuspectedDamage;
 use crate::partition::urgent_work::UrgentWork;
 use crate::second_clock::SecondClock;
+
+/// Gets the memory of a partition's table, and the records of an upload. The result lives until that upload has ended.
+pub type ConvertAhead = for<'a> fn(
+    Memory,
+    &'a RemotePartition,
+    &'a JoinedRange,
+) -> BoxFuture<'a, Option<Box<dyn Send>>>;
 
 /// The brokers of the cluster, as of the last applied metadata, and what the partitions here share.
 #[derive(Debug)]
@@ -53,6 +62,8 @@ pub(crate) struct BrokerContext {
     pub(crate) copies: Copies,
     /// Set once the search indexes have their lane.
     pub(crate) index_resources: OnceLock<Arc<IndexResources>>,
+    /// Set once the tables have their lane.
+    pub(crate) convert_ahead: OnceLock<ConvertAhead>,
 }
 
 /// What the partitions tell the ISR task.
@@ -99,6 +110,7 @@ impl BrokerContext {
             suspected_damage: SuspectedDamage::default(),
             copies: Copies::default(),
             index_resources: OnceLock::new(),
+            convert_ahead: OnceLock::new(),
         }
     }
 
@@ -126,8 +138,8 @@ impl BrokerContext {
     }
 
     /// Returns the broker that takes the cuts.
-    pub(crate) fn exporter(&self) -> Option<BrokerId> {
-        self.cluster.load().exporter()
+    pub(crate) fn cut_coordinator(&self) -> Option<BrokerId> {
+        self.cluster.load().cut_coordinator()
     }
 
     pub(crate) fn is_alive(&self, id: BrokerId) -> bool {

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use strandline_log::Log;
-use strandline_partition::ReplicaLog;
+use strandline_partition::{ReplicaLog, Violation};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::broker_context::BrokerContext;
@@ -40,5 +40,9 @@ impl ReplicaLog for FencedLog<'_> {
 
     fn forget_empty_epochs(&mut self) {
         self.log.epochs().forget_empty();
+    }
+
+    fn halt(&mut self, Violation(rule): Violation) {
+        self.log.halt(&rule);
     }
 }

@@ -13,7 +13,7 @@ pub(crate) struct UrgentWork {
     jobs: [(Mutex<HashSet<Key>>, Notify); Kind::ALL.len()],
     /// Notified when a disk needs an upload that waits for the next cut.
     pub(crate) needs_cut: Notify,
-    /// Notified on the exporter when any broker needs a cut.
+    /// Notified on the cut coordinator when any broker needs a cut.
     pub(crate) take_cut: Notify,
     /// Notified when a partition of a topic without tiering gets a new role or new settings.
     pub(crate) tiering_may_end: Notify,

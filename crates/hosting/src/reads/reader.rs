@@ -20,7 +20,7 @@ use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError, compare_epochs};
 use crate::reads::cleaned;
-use crate::repair::report;
+use crate::suspicion;
 
 /// A snapshot of the offsets that a reader can see, taken before the read (F-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -259,7 +259,7 @@ impl<'p> Reader<'p> {
         match read {
             Ok((None, read)) => Ok(read),
             Ok((Some(damage), read)) => {
-                report::suspect_offsets(self.partition, damage.from..damage.to);
+                suspicion::suspect_offsets(self.partition, damage.from..damage.to);
                 (read.size_in_bytes > 0)
                     .then_some(read)
                     .ok_or(PartitionError::Storage)
@@ -362,7 +362,7 @@ pub(super) fn local_error(
     error: LogError,
 ) -> PartitionError {
     if let LogError::Corrupt { .. } = error {
-        report::suspect_offsets(of, offsets);
+        suspicion::suspect_offsets(of, offsets);
         return PartitionError::Storage;
     }
     error.into()
@@ -375,7 +375,7 @@ pub(super) fn remote_error(of: &Partition, error: &TieringError) -> PartitionErr
         // The objects of a deleted topic may disappear during a read.
         return PartitionError::Moved;
     }
-    report::suspect_object(of, error);
+    suspicion::suspect_object(of, error);
     if of.chain().lists_missing_segment(error) {
         tracing::error!(%partition, %error, "an object listed in the manifest is missing from the bucket: its records cannot be read");
         return PartitionError::Storage;

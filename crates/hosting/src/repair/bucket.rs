@@ -11,10 +11,10 @@ use strandline_metadata::HandOver;
 use strandline_tiering::{ChainObject, RemotePartition, SegmentEntry, TieringError};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
-use crate::health::survey::{Answer, Question};
 use crate::partition::Partition;
 use crate::partition::suspected_damage::SuspectObject;
-use crate::tiering::lineage;
+use crate::peers::{Answer, Question};
+use crate::tier_state::lineage;
 use crate::tiering::upload::Uploader;
 
 /// A leader's repair of its chain.

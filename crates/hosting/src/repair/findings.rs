@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use crate::host::Host;
-use crate::tiering::gaps;
+use crate::tier_state::gaps;
 
 /// The damage that this broker knows of.
 #[derive(Debug, Clone, Copy, Default)]

@@ -8,9 +8,10 @@ use strandline_log::{Log, LogError};
 use strandline_partition::work::{Key, Kind};
 use strandline_types::Offset;
 
-use crate::health::survey::Answer;
 use crate::host::Host;
-use crate::repair::{bucket, report};
+use crate::peers::Answer;
+use crate::repair::bucket;
+use crate::suspicion;
 
 /// The most bytes in an answer. A larger corrupt range is repaired by a copy of the whole log.
 const MAX_BYTES: usize = 16 << 20;
@@ -25,7 +26,7 @@ pub(crate) async fn batches(host: &Host, key: Key, offsets: Range<Offset>) -> An
     match host.io.run(move || read(&log, wanted)).await {
         Ok(Ok(copy)) => Answer::Batches(copy),
         Ok(Err(LogError::Corrupt { .. })) => {
-            report::suspect_offsets(&partition, offsets);
+            suspicion::suspect_offsets(&partition, offsets);
             Answer::Batches(None)
         }
         _ => Answer::Reached(false),
@@ -77,7 +78,7 @@ pub(crate) fn intact(host: &Host, key: Key, object: &str) {
     }
 }
 
-/// Takes the exporter's listing of partitions that this broker leads.
+/// Takes the cut coordinator's listing of partitions that this broker leads.
 pub(crate) fn listed(host: &Host, listings: Vec<(Key, Vec<u32>)>) {
     for (key, listing) in listings {
         if let Ok(partition) = host.replicas.by_id(key.0, key.1) {

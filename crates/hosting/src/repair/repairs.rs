@@ -8,12 +8,12 @@ use strandline_env::Pool;
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_tiering::TieringError;
 
-use crate::health::survey::{NoAnswer, Question};
 use crate::host::Host;
+use crate::log_repair::disk;
 use crate::partition::Partition;
 use crate::partition::suspected_damage::PartitionDamage;
+use crate::peers::{NoAnswer, Question};
 use crate::repair::bucket::ObjectRepair;
-use crate::repair::disk;
 use crate::work::scheduler::{Job, Scan, Work};
 
 const PARALLEL: usize = 4;

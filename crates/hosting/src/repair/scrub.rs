@@ -17,8 +17,8 @@ use strandline_tiering::{ChainObject, RemotePartition, SegmentEntry, TieringErro
 
 use crate::host::Host;
 use crate::partition::Partition;
-use crate::repair::report;
 use crate::repair::scrub_file::Saved;
+use crate::suspicion;
 use crate::work::scheduler::{Job, Scan, Work};
 
 const SCAN_INTERVAL: Duration = Duration::from_secs(5);
@@ -231,7 +231,7 @@ async fn check_next(
     };
     let entry = match view.segment_for_offset(at).await {
         Err(error) if error.damaged_key().is_some() => {
-            report::suspect_object(partition, &error);
+            suspicion::suspect_object(partition, &error);
             let list = view
                 .manifest()
                 .sealed
@@ -333,7 +333,7 @@ async fn check(
     pause: Duration,
 ) -> Result<(), TieringError> {
     match remote.scrubber().check(object, pause).await {
-        Err(error) if error.damaged_key().is_some() => report::suspect_object(partition, &error),
+        Err(error) if error.damaged_key().is_some() => suspicion::suspect_object(partition, &error),
         checked => checked?,
     }
     Ok(())

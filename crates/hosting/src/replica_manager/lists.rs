@@ -72,10 +72,7 @@ impl ReplicaManager {
 
     /// Returns the leader partitions of topics whose settings match `wanted`. Checks only one
     /// partition per topic, to avoid touching the memory of thousands of idle partitions.
-    pub(crate) fn led_matching(
-        &self,
-        wanted: impl Fn(&TopicConfig) -> bool,
-    ) -> Vec<Arc<Partition>> {
+    pub fn led_matching(&self, wanted: impl Fn(&TopicConfig) -> bool) -> Vec<Arc<Partition>> {
         let topics = self.index.load();
         let mut found = Vec::new();
         for topic in topics.by_name.values() {

@@ -11,7 +11,7 @@ use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::ReplicaManager;
 use crate::replication::damage;
 use crate::replication::follower::Follower;
-use crate::restore::waiting::Obstacle;
+use crate::restore_state::waiting::Obstacle;
 
 impl ReplicaManager {
     /// Returns the log ends of partitions that have no live leader. The controller uses them if it

@@ -248,7 +248,7 @@ impl ReplicaManager {
             || self.must_rewind(key, image)
             || local.is_none()
                 && (unsettled_replicas.may_be_unmounted(key)
-                    || unsettled_replicas.may_be_exported(key))
+                    || unsettled_replicas.may_be_saved(key))
             || self.may_lack_tiered(local, image, settings)
             || self.restoring.lock().waiting.contains(id)
     }
@@ -311,11 +311,11 @@ impl ReplicaManager {
     }
 
     pub(crate) fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {
-        let is_exported = self.config.get().strandline.recovery_interval_ms > 0;
+        let is_saved = self.config.get().strandline.recovery_interval_ms > 0;
         let topic = &settings.topic;
         self.tier.is_some()
             && (settings.may_have_chain()
-                || topic.cleanup_policy.compact && is_exported
+                || topic.cleanup_policy.compact && is_saved
                 || local
                     .is_none_or(|log| log.log_end_offset() == 0 || log.start().depends_on_bucket()))
     }

@@ -1,4 +1,4 @@
-//! Replaces a log that `repair/disk.rs` cannot repair in place. The replica gives up leadership, deletes its log and
+//! Replaces a log that `log_repair/disk.rs` cannot repair in place. The replica gives up leadership, deletes its log and
 //! copies the log from the new leader. `crates/partition/src/damage.rs` says when that is safe.
 
 use std::sync::atomic::Ordering;

@@ -10,7 +10,7 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset, SegmentArrival};
 
 use crate::partition::changed::Scanner;
 use crate::partition::{Partition, PartitionError};
-use crate::tiering::{entry, snapshot};
+use crate::tier_state::{entry, snapshot};
 
 /// How often DeleteRecords checks whether the followers have moved their log start.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);

@@ -4,17 +4,17 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use strandline_cut::invariants;
 use strandline_log::{Log, LogConfig, RemoteStart};
 use strandline_metadata::PartitionImage;
 use strandline_partition::ChainHandle;
-use strandline_recovery::invariants;
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{Offset, TopicId, TopicPartition};
 
 use crate::disks::log_dirs::LogDirs;
 use crate::partition::chain::Chain;
-use crate::restore::error::RestoreError;
-use crate::tiering::lineage::{epochs_of, has_tiered_records};
+use crate::restore_state::error::RestoreError;
+use crate::tier_state::lineage::{epochs_of, has_tiered_records};
 
 /// The state that a log needs to start after a chain's records.
 #[derive(Debug)]

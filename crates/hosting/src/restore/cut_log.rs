@@ -6,16 +6,16 @@
 
 use std::sync::Arc;
 
+use strandline_cut::{ChainRange, Content, CutLog, CutStore, Layout, LogEnd, Piece};
 use strandline_log::{Log, LogError, RemoteStart};
 use strandline_partition::ChainHandle;
 use strandline_records::{Batch, BatchHeader};
-use strandline_recovery::{Catalogue, ChainRange, Content, ExportedLog, Layout, LogEnd, Piece};
 use strandline_types::Offset;
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
 use crate::restore::chain_log::remove_log;
-use crate::restore::error::RestoreError;
+use crate::restore_state::error::RestoreError;
 
 /// The appended records are flushed after this many bytes, which bounds the writer's queue.
 const FLUSH_BYTES: u64 = 16 << 20;
@@ -25,8 +25,8 @@ const FLUSH_BYTES: u64 = 16 << 20;
 pub(super) struct CutLoad<'a> {
     pub(super) host: &'a Host,
     pub(super) queued: &'a Queued,
-    pub(super) catalogue: &'a Catalogue,
-    pub(super) exported: &'a ExportedLog,
+    pub(super) cut_store: &'a CutStore,
+    pub(super) saved: &'a CutLog,
     /// The end of the chain, if the log continues one.
     pub(super) tiered: Option<RemoteStart>,
     pub(super) accepts_loss: bool,
@@ -42,9 +42,9 @@ pub(super) fn end_of(log: &Log) -> LogEnd {
 }
 
 /// Returns `true` if the cut has records or offsets that come after the log's.
-pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>, tiered_end: Offset) -> bool {
+pub(super) fn is_ahead(saved: &CutLog, log: Option<&Log>, tiered_end: Offset) -> bool {
     log.is_none_or(|log| {
-        end_of(log).is_before(exported, tiered_end, |at| log.epochs().epoch_for_offset(at))
+        end_of(log).is_before(saved, tiered_end, |at| log.epochs().epoch_for_offset(at))
     })
 }
 
@@ -89,21 +89,20 @@ impl CutLoad<'_> {
     /// Returns the log with the cut's records.
     pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
         let end = end_of(&log);
-        let exported = self.exported;
+        let saved = self.saved;
         let tiered_end = self.tiered.as_ref().map_or(0, |tiered| tiered.next_offset);
-        if !is_ahead(exported, Some(&log), tiered_end) {
+        if !is_ahead(saved, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
             if end.is_empty
-                && (log.start().stored_offset() + 1..=end.offset)
-                    .contains(&exported.log_start_offset)
+                && (log.start().stored_offset() + 1..=end.offset).contains(&saved.log_start_offset)
             {
                 self.finish(&log).await?;
             }
             return Ok(log);
         }
-        let bucket = exported.last_epoch;
+        let bucket = saved.last_epoch;
         let ours = self.queued.image.leader_epoch;
-        if bucket >= ours && !exported.pieces.is_empty() {
+        if bucket >= ours && !saved.pieces.is_empty() {
             return Err(RestoreError::OlderMetadata { bucket, ours });
         }
         mark_unsettled(self.host, self.queued).await?;
@@ -121,7 +120,7 @@ impl CutLoad<'_> {
         let topic_id = self.queued.topic_id;
         let log = match loaded {
             Err(RestoreError::Loss(why)) if self.accepts_loss => {
-                tracing::error!(partition = %id, why, "continuing without records of the recovery catalogue, as --accept-loss allows");
+                tracing::error!(partition = %id, why, "continuing without records of the cut, as --accept-loss allows");
                 self.host
                     .log_dirs
                     .log(id, topic_id)
@@ -132,7 +131,7 @@ impl CutLoad<'_> {
         self.finish(&log).await?;
         let from = end.offset;
         let to = log.log_end_offset();
-        tracing::info!(partition = %id, from, to, in_cut = exported.end_offset, start = log.log_start_offset(), "continuing the log from the recovery catalogue");
+        tracing::info!(partition = %id, from, to, in_cut = saved.end_offset, start = log.log_start_offset(), "continuing the log from the cut");
         Ok(log)
     }
 
@@ -143,7 +142,7 @@ impl CutLoad<'_> {
             // The log is compared batch by batch while it is filled.
             shared_epoch: None,
         };
-        Layout::of(self.exported, chain, |_| false)
+        Layout::of(self.saved, chain, |_| false)
     }
 
     fn check_chain(&self, layout: &Layout) -> Result<(), RestoreError> {
@@ -171,7 +170,7 @@ impl CutLoad<'_> {
         let mut is_contained = false;
         for piece in &layout.pieces {
             let headers = self
-                .catalogue
+                .cut_store
                 .get_piece(piece)
                 .await?
                 .into_iter()
@@ -194,7 +193,7 @@ impl CutLoad<'_> {
             .as_ref()
             .is_some_and(|tiered| tiered.next_offset == end.offset);
         let mut next = end.offset;
-        let pieces = self.exported.pieces.iter();
+        let pieces = self.saved.pieces.iter();
         let pieces = pieces.filter(|piece| piece.next_offset >= end.offset);
         let is_whole = self
             .append(log, pieces, |header| {
@@ -278,7 +277,7 @@ impl CutLoad<'_> {
             if let Some(folder) = remove_log(&host.log_dirs, &old, copied_end, accepts_loss)? {
                 tracing::error!(
                     partition = %queued.id, folder = %folder.display(),
-                    "the local log and the recovery catalogue have different records: continuing from the catalogue, the local records are set aside"
+                    "the local log and the cut have different records: continuing from the cut, the local records are set aside"
                 );
             }
             let log = dir.create_log_at(queued.id.clone(), queued.topic_id, config, &start)?;
@@ -299,7 +298,7 @@ impl CutLoad<'_> {
         for piece in pieces {
             let mut batches = Vec::<Batch>::new();
             let mut is_whole = true;
-            for batch in self.catalogue.get_piece(piece).await? {
+            for batch in self.cut_store.get_piece(piece).await? {
                 let Some(is_wanted) = select(&batch.header()) else {
                     is_whole = false;
                     break;
@@ -336,8 +335,8 @@ impl CutLoad<'_> {
     /// Makes the records durable and committed, and deletes those that were deleted at the cut.
     async fn finish(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
         let log = Arc::clone(log);
-        let start = self.exported.log_start_offset;
-        let is_compacted = self.exported.content == Content::Compacted;
+        let start = self.saved.log_start_offset;
+        let is_compacted = self.saved.content == Content::Compacted;
         let flushed = Arc::clone(&log);
         self.host
             .io

@@ -10,8 +10,8 @@ use strandline_env::{Backoff, BackoffOptions};
 use strandline_metadata::RewindRecord;
 
 use crate::host::Host;
-use crate::restore::coordinators::{Answer, Coordinators};
-use crate::restore::unanswered::Unanswered;
+use crate::restore_state::coordinators::{Answer, Coordinators};
+use crate::restore_state::unanswered::Unanswered;
 
 const BACKOFF: BackoffOptions = BackoffOptions {
     base: Duration::from_secs(1),

@@ -6,19 +6,18 @@
 use std::sync::Arc;
 
 use strandline_config::OutagePolicy;
+use strandline_cut::{ChainRange, Content, Cut, CutLog, Layout, NewestCut, invariants};
 use strandline_log::{Log, RemoteStart};
-use strandline_metadata::RewindReport;
-use strandline_recovery::{ChainRange, Content, Cut, ExportedLog, Layout, invariants};
+use strandline_types::RewindReport;
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
 use crate::restore::chain_log::{self, TieredEnd};
 use crate::restore::cut_log::{self, CutLoad, on_disk};
-use crate::restore::error::RestoreError;
-use crate::restore::newest_cut::NewestCut;
 use crate::restore::producers::need_of_producers;
 use crate::restore::rewind::Compared;
-use crate::tiering::lineage::has_tiered_records;
+use crate::restore_state::error::RestoreError;
+use crate::tier_state::lineage::has_tiered_records;
 
 /// Adds to a queued partition's log what the bucket has. `newest` is `None` without a cold tier.
 pub(super) async fn restore(
@@ -37,7 +36,7 @@ pub(super) async fn restore(
         Some(_) => host
             .replicas
             .may_be_in_bucket(local.as_deref(), &queued.settings),
-        None => local.is_none() && unsettled_replicas.may_be_exported(key),
+        None => local.is_none() && unsettled_replicas.may_be_saved(key),
     };
     let (log, report) = match newest {
         _ if !may_be_in_bucket => (open(host, &queued, None).await?, RewindReport::default()),
@@ -84,26 +83,26 @@ fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
     let image = host.controller.image();
     let id = queued.topic_id;
     let index = queued.id.partition;
-    let Some(exported) = cut.log(id, index) else {
+    let Some(saved) = cut.log(id, index) else {
         return RewindReport::default();
     };
     let deleted_in = image.rewind_history().unserved_since(id, index);
-    let is_whole = deleted_in.is_some_and(|epoch| exported.is_final_in(epoch))
-        && exported.complete_ms
+    let is_whole = deleted_in.is_some_and(|epoch| saved.is_final_in(epoch))
+        && saved.complete_ms
             >= image
                 .rewind_history()
                 .restored(id)
                 .map(|restored| restored.deleted_ms)
-        && log.log_end_offset() >= exported.end_offset;
-    let point_ms = exported
+        && log.log_end_offset() >= saved.end_offset;
+    let point_ms = saved
         .complete_ms
-        .or(exported.stale_since_ms)
+        .or(saved.stale_since_ms)
         .unwrap_or(cut.taken_ms);
-    let has_records = exported.content.has_records() && log.log_end_offset() >= exported.end_offset;
+    let has_records = saved.content.has_records() && log.log_end_offset() >= saved.end_offset;
     RewindReport {
         is_whole,
         recovery_point_ms: if has_records { point_ms } else { 0 },
-        known_end: exported.end_offset,
+        known_end: saved.end_offset,
         ..RewindReport::default()
     }
 }
@@ -135,11 +134,11 @@ async fn compare(
     {
         return Err(RestoreError::Loss(why));
     }
-    let exported = found.and_then(|found| found.cut.log(key.0, key.1));
+    let saved = found.and_then(|found| found.cut.log(key.0, key.1));
     // What the partition must get back from the bucket.
-    let needed = exported
-        .filter(|exported| !accepts_loss && cut_log::is_ahead(exported, local.as_deref(), 0));
-    let tiered = match continues_chain(queued, local.as_deref(), exported) {
+    let needed =
+        saved.filter(|saved| !accepts_loss && cut_log::is_ahead(saved, local.as_deref(), 0));
+    let tiered = match continues_chain(queued, local.as_deref(), saved) {
         true => {
             if let Some(needed) = needed {
                 check_manifests(queued, local.as_deref(), needed).await?;
@@ -150,32 +149,32 @@ async fn compare(
     };
     // The pieces can have the transactions of a finished import.
     let may_have_transactions = host.controller.may_have_transactions(queued.topic_id)
-        || exported.is_some_and(|exported| !exported.pieces.is_empty());
+        || saved.is_some_and(|saved| !saved.pieces.is_empty());
     if let Some(tiered) = tiered
         .as_ref()
         .filter(|_| !accepts_loss && may_have_transactions)
     {
-        check_producers(newest, local.as_deref(), exported, tiered).await?;
+        check_producers(newest, local.as_deref(), saved, tiered).await?;
     }
     let tiered = tiered.map(|tiered| tiered.accept(&queued.id));
     let tiered_end = tiered.as_ref().map_or(0, |tiered| tiered.next_offset);
     let mut log = open(host, queued, tiered.clone()).await?;
-    if let Some(exported) = exported {
+    if let Some(saved) = saved {
         // The semaphore is never closed.
         let _permit = newest.loads.acquire().await;
-        let catalogue = &newest.catalogue;
+        let cut_store = &newest.cut_store;
         let load = CutLoad {
             host,
             queued,
-            catalogue,
-            exported,
+            cut_store,
+            saved,
             tiered,
             accepts_loss,
         };
         log = load.run(log).await?;
     }
     if !accepts_loss {
-        invariants::check_restored(cut_log::end_of(&log), exported, tiered_end)?;
+        invariants::check_restored(cut_log::end_of(&log), saved, tiered_end)?;
     }
     let report = found.map(|found| report(host, queued, &found.cut, &log));
     Ok((log, report.unwrap_or_default()))
@@ -183,8 +182,8 @@ async fn compare(
 
 /// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
 /// say in that (H-1).
-fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&ExportedLog>) -> bool {
-    let content = exported.map(|exported| exported.content);
+fn continues_chain(queued: &Queued, local: Option<&Log>, saved: Option<&CutLog>) -> bool {
+    let content = saved.map(|saved| saved.content);
     let is_lost = local.is_none_or(|log| log.log_end_offset() == 0);
     let may_have_history = match content {
         Some(Content::Compacted) => false,
@@ -193,7 +192,7 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
     };
     queued.settings.may_have_chain()
         || local.is_some_and(|log| log.start().depends_on_bucket())
-        || exported.is_some_and(|exported| exported.tiered_end > exported.log_start_offset)
+        || saved.is_some_and(|saved| saved.tiered_end > saved.log_start_offset)
         || is_lost && may_have_history
 }
 
@@ -202,13 +201,13 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
 async fn check_manifests(
     queued: &Queued,
     local: Option<&Log>,
-    exported: &ExportedLog,
+    saved: &CutLog,
 ) -> Result<(), RestoreError> {
     let chain = queued.chain.open().await?;
     let check = || {
         let view = chain.view();
-        let range = ChainRange::of(&view, exported);
-        let mut layout = Layout::of(exported, range, |_| false);
+        let range = ChainRange::of(&view, saved);
+        let mut layout = Layout::of(saved, range, |_| false);
         let local_end = local.map_or(0, Log::log_end_offset);
         layout.missing_in_chain.take_if(|gap| gap.end <= local_end);
         cut_log::check_chain(
@@ -227,14 +226,14 @@ async fn check_manifests(
 async fn check_producers(
     newest: &NewestCut,
     local: Option<&Log>,
-    exported: Option<&ExportedLog>,
+    saved: Option<&CutLog>,
     end: &TieredEnd,
 ) -> Result<(), RestoreError> {
     let start = &end.start;
     if local.is_some_and(|log| has_tiered_records(log, &start.leader_epochs, start.next_offset)) {
         return Ok(());
     }
-    let need = need_of_producers(&newest.catalogue, exported, end).await?;
+    let need = need_of_producers(&newest.cut_store, saved, end).await?;
     need.map_or(Ok(()), |why| Err(RestoreError::Loss(why)))
 }
 

@@ -8,20 +8,20 @@
 
 use std::sync::Arc;
 
+use strandline_cut::registry;
 use strandline_log::{Log, LogError};
-use strandline_metadata::{Image, RewindRecord, RewindReport};
+use strandline_metadata::{Image, RewindRecord};
 use strandline_records::EndTransactionMarker;
-use strandline_recovery::registry;
 use strandline_tiering::TieringError;
-use strandline_types::{OpenTransaction, Outcome, TRANSACTION_STATE_TOPIC};
+use strandline_types::{OpenTransaction, Outcome, RewindReport, TRANSACTION_STATE_TOPIC};
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
-use crate::restore::coordinators::{Answer, Coordinators, Question};
 use crate::restore::cut_log::on_disk;
-use crate::restore::error::RestoreError;
 use crate::restore::open_transactions::open_transactions;
-use crate::restore::unanswered::Unanswered;
+use crate::restore_state::coordinators::{Answer, Coordinators, Question};
+use crate::restore_state::error::RestoreError;
+use crate::restore_state::unanswered::Unanswered;
 
 /// A topic that allows unclean elections waits this long for an absent transaction coordinator.
 const UNCLEAN_WAIT_MS: i64 = 30_000;

@@ -5,19 +5,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_cut::NewestCut;
 use strandline_env::{Backoff, BackoffOptions, PoolError, Shutdown};
 use strandline_log::LogError;
 use strandline_types::{TRANSACTION_STATE_TOPIC, TopicPartition};
 
-use crate::disks::completeness::mark_complete_again;
+use crate::completeness::mark_complete_again;
 use crate::host::Host;
-use crate::restore::coordinators::Coordinators;
-use crate::restore::error::RestoreError;
-use crate::restore::late_answers;
-use crate::restore::newest_cut::NewestCut;
-use crate::restore::partition;
 use crate::restore::rewind::rewind;
-use crate::restore::waiting::Obstacle;
+use crate::restore::{late_answers, partition};
+use crate::restore_state::coordinators::Coordinators;
+use crate::restore_state::error::RestoreError;
+use crate::restore_state::waiting::Obstacle;
 use crate::work::scheduler::log_violation;
 
 /// Number of partitions that are restored concurrently.

@@ -8,8 +8,8 @@ use strandline_tiering::{JoinedRange, RemotePartition};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
+use crate::tier_state::{entry, snapshot};
 use crate::tiering::upload::on_disk;
-use crate::tiering::{entry, snapshot};
 
 /// Hands the records to the uploader, up to the end of their first segment.
 pub(super) async fn send(

@@ -13,12 +13,12 @@ use strandline_partition::work::{Key, Kind, Need, Outcome, Room};
 use strandline_tiering::{ChainCopy, ChainFacts, TieringError};
 use strandline_types::{BrokerId, Offset};
 
-use crate::health::survey::{Answer, Question};
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::partition::copies::Held;
+use crate::peers::{Answer, Question};
 use crate::reads::cleaned;
-use crate::repair::report;
+use crate::suspicion;
 use crate::work::scheduler::{Job, Scan, Work};
 
 /// The objects of a larger chain are not copied.
@@ -229,7 +229,7 @@ impl Work for Copying {
             match renewed {
                 Ok(()) => Outcome::DONE,
                 Err(error) => {
-                    report::suspect_object(&partition, &error);
+                    suspicion::suspect_object(&partition, &error);
                     tracing::debug!(partition = %partition.id, %error, "cannot copy the chain yet");
                     // Tiering reports an outage, and the log directory a bad disk.
                     Outcome::failed("", false)

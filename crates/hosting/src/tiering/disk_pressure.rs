@@ -14,10 +14,10 @@ use parking_lot::Mutex;
 use strandline_partition::tiering::disk::LogSpace;
 use tokio::sync::Notify;
 
-use crate::health::survey::Question;
 use crate::host::Host;
 use crate::partition::produce_throttle::Source;
-use crate::tiering::demand;
+use crate::peers::Question;
+use crate::tier_state::demand;
 use crate::tiering::disk_pressure::disks::{MeasuredDisk, MeasuredLog};
 use crate::tiering::disk_pressure::leaders::{Blocked, Leaders, Requests};
 
@@ -99,7 +99,7 @@ pub(super) async fn watch(host: &Host, findings: &Findings) {
     }
 }
 
-/// Asks the exporter for the cuts that demanded uploads wait for. Runs until cancelled.
+/// Asks the cut coordinator for the cuts that demanded uploads wait for. Runs until cancelled.
 pub(super) async fn ask_for_cuts(host: &Host) {
     let broker_context = host.replicas.broker_context();
     loop {
@@ -112,7 +112,7 @@ pub(super) async fn ask_for_cuts(host: &Host) {
             continue;
         }
         match (
-            broker_context.exporter(),
+            broker_context.cut_coordinator(),
             broker_context.health.peer_brokers.get(),
         ) {
             (Some(id), Some(peer_brokers)) if id != broker_context.node_id => {

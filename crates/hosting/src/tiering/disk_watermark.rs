@@ -28,8 +28,9 @@ use strandline_types::TopicId;
 
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::tier_state::{demand, gaps, local_retention, snapshot};
 use crate::tiering::disk_watermark::backlogs::Backlogs;
-use crate::tiering::{demand, disk_pressure, local_retention, outage, snapshot};
+use crate::tiering::{disk_pressure, outage};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval while the disks have space. `disk_pressure.rs` measures them, and ends this wait.
@@ -194,7 +195,7 @@ impl Watermark {
         let now_ms = self.host.clock.monotonic_ms();
         let slow = partitions.iter().filter(|p| {
             let bytes = outage::backlog_bytes(p);
-            outage::has_drop_policy(p)
+            gaps::has_drop_policy(p)
                 && backlogs.is_lasting(earlier, p.identity(), bytes, now_ms, grace_ms)
         });
         slow.cloned().collect()
@@ -238,9 +239,9 @@ impl Watermark {
                         && !demand::is_blocked(&p);
                     // The policy `drop` promises that producers continue.
                     let counts =
-                        p.term_epoch().is_some() && !outage::has_drop_policy(&p) && !is_throttled;
+                        p.term_epoch().is_some() && !gaps::has_drop_policy(&p) && !is_throttled;
                     let bytes = outage::backlog_bytes(&p);
-                    outage::is_stuck(&p)
+                    demand::is_stuck(&p)
                         || outage::is_held(&p)
                         || counts
                             && backlogs.is_lasting(&earlier, p.identity(), bytes, now_ms, GRACE_MS)

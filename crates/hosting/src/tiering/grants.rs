@@ -11,7 +11,7 @@ use strandline_partition::work::{Kind, Store};
 
 use crate::partition::Partition;
 use crate::partition::broker_context::BrokerContext;
-use crate::tiering::snapshot;
+use crate::tier_state::snapshot;
 
 /// Gives one of the `waiting` partitions a grant, if the budget allows it, and starts its work.
 pub(super) fn give_next(context: &BrokerContext, waiting: &[Arc<Partition>]) -> Option<()> {

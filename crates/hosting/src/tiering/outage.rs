@@ -3,29 +3,15 @@
 //! **Crash safety**: dropping moves only the local log start. The dropped offsets are those between
 //! the tiered end and the local log start, so the leader finds them after a restart too.
 
-use strandline_config::OutagePolicy;
 use strandline_log::SegmentStatus;
 use strandline_partition::tiering as plan;
-use strandline_partition::work::Kind;
 use strandline_types::Offset;
 
 use crate::partition::Partition;
-use crate::tiering::{local_retention, snapshot};
+use crate::tier_state::{gaps, local_retention, snapshot};
 
 /// A smaller active segment is not rolled to be dropped.
 const MIN_ROLL_BYTES: u64 = 4 << 20;
-
-/// Returns `true` if uploads cannot continue until an operator acts, even if the store works.
-pub fn is_stuck(partition: &Partition) -> bool {
-    let is_contested = partition
-        .replica()
-        .term()
-        .is_some_and(|term| term.tiering.is_contested);
-    is_contested
-        || partition
-            .failure(Kind::Tiering)
-            .is_some_and(|failure| failure.is_permanent)
-}
 
 /// Returns `true` if an open transaction or a repair keeps whole segments on the disk.
 pub(super) fn is_held(partition: &Partition) -> bool {
@@ -132,7 +118,7 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
         .rfind(|segment| segment.has_aborts)
         .map(|segment| segment.next_offset);
     plan::droppable_end(
-        has_drop_policy(partition),
+        gaps::has_drop_policy(partition),
         tiered_end,
         aborts_end,
         last_stable,
@@ -147,10 +133,6 @@ pub(super) fn has_other_uploader(partition: &Partition) -> bool {
     others
         .into_iter()
         .any(|id| health.may_upload_instead(id, store))
-}
-
-pub(super) fn has_drop_policy(partition: &Partition) -> bool {
-    partition.config().strandline_tier_outage_policy == OutagePolicy::Drop
 }
 
 fn tiered_end(partition: &Partition) -> Offset {

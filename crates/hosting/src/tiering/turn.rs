@@ -18,10 +18,11 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
 use crate::partition::chain::Chain;
-use crate::repair::report;
+use crate::suspicion;
+use crate::tier_state::{gaps, lineage, local_retention, snapshot};
+use crate::tiering::ahead;
 use crate::tiering::step_failures::StepFailures;
 use crate::tiering::upload::{Uploader, on_disk};
-use crate::tiering::{ahead, gaps, lineage, local_retention, snapshot};
 
 /// With the default upload delay, a quiet partition keeps one object per day.
 const MERGE_SEGMENTS: usize = 24;
@@ -232,7 +233,7 @@ impl<'a> TierTurn<'a> {
         };
         let (found, is_damaged) = on_disk(self.io, find).await?;
         if is_damaged {
-            report::suspect_offsets(self.partition, offset..offset + 1);
+            suspicion::suspect_offsets(self.partition, offset..offset + 1);
         }
         let position = found.map(|at| Position {
             offset,

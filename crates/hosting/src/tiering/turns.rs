@@ -15,12 +15,13 @@ use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
 use crate::partition::changed::Scanner;
-use crate::repair::report;
 use crate::replica_manager::ReplicaManager;
-use crate::tiering::snapshot::Outlook;
+use crate::suspicion;
+use crate::tier_state::snapshot::{self, Outlook};
+use crate::tier_state::{demand, lag};
 use crate::tiering::turn::TierTurn;
 use crate::tiering::upload::LARGE_BYTES;
-use crate::tiering::{demand, fencing, grants, lag, snapshot};
+use crate::tiering::{fencing, grants};
 use crate::work::scheduler::{Job, Scan, Work};
 use crate::work::visits::{MAX_PERIOD_MS, Visits};
 
@@ -215,7 +216,7 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
         }
     }
     let errors = || turn.step_failures.errors().chain(tiered.as_ref().err());
-    errors().for_each(|error| report::suspect_object(partition, error));
+    errors().for_each(|error| suspicion::suspect_object(partition, error));
     if errors().any(may_be_outdated) {
         host.controller.has_newest_metadata().await;
     }

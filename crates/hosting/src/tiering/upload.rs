@@ -8,6 +8,7 @@ use strandline_env::{Parallelism, Pool};
 use strandline_log::{CorruptRange, Damage, LogError};
 use strandline_partition::tiering::Upload;
 use strandline_partition::tiering::sealed::{self, Joined};
+use strandline_partition::work::Kind;
 use strandline_records::Recompression;
 use strandline_tiering::{
     ExpireWithUpload, JoinedRange, Recompressed, RemotePartition, SegmentSource, Staged,
@@ -15,10 +16,10 @@ use strandline_tiering::{
 };
 use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
+use crate::log_repair::disk;
 use crate::partition::Partition;
-use crate::repair::{disk, report};
-use crate::tables::convert_ahead;
-use crate::tiering::{entry, gaps, snapshot};
+use crate::suspicion;
+use crate::tier_state::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
 pub(super) const LARGE_BYTES: u64 = 4 << 20;
@@ -103,7 +104,7 @@ impl Uploader<'_> {
         let mut staged = Vec::new();
         if let Err(error) = self.stage_all(offsets.clone(), &mut staged).await {
             if is_damage(&error) {
-                report::suspect_offsets(self.partition, offsets);
+                suspicion::suspect_offsets(self.partition, offsets);
             }
             self.remote.replacer().discard(&staged).await;
             return Err(error);
@@ -223,6 +224,16 @@ impl Uploader<'_> {
         Ok(None)
     }
 
+    /// Returns a guard that keeps the partition's table from its next step.
+    async fn convert_ahead(&self, range: &JoinedRange) -> Option<Box<dyn Send>> {
+        let convert = self.partition.broker_context.convert_ahead.get()?;
+        let table = self.partition.memory(Kind::Table)?;
+        match self.partition.failure(Kind::Table) {
+            Some(_) => None,
+            None => convert(table, self.remote, range).await,
+        }
+    }
+
     async fn upload(
         &self,
         first: &JoinedRange,
@@ -232,7 +243,7 @@ impl Uploader<'_> {
     ) -> Result<(), TieringError> {
         // The table takes no step until the upload has ended.
         let _table = match following {
-            [] => convert_ahead::convert(self.partition, self.remote, first).await,
+            [] => self.convert_ahead(first).await,
             _ => None,
         };
         let first = self.source(first.clone());

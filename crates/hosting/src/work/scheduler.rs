@@ -87,7 +87,7 @@ pub fn schedule<W: Work>(host: &Host, work: W, shutdown: &Shutdown) {
 }
 
 /// Logs that a partition's work has stopped, because it would have broken an invariant.
-pub(crate) fn log_violation(partition: &TopicPartition, work: &str, why: &dyn std::fmt::Display) {
+pub fn log_violation(partition: &TopicPartition, work: &str, why: &dyn std::fmt::Display) {
     tracing::error!(
         %partition, work, %why,
         "refused a change that breaks an invariant: this work stops for the partition until a restart or a leader change. \

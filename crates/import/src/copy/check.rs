@@ -7,10 +7,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_client::comparison::{Comparison, Side};
 use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader};
 use strandline_client::{Error, Router};
-use strandline_node::comparison::{Comparison, Side};
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_client::Router;
+use strandline_client::comparison::{Comparison, Side};
 use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records};
 use strandline_metadata::ChangeImport;
-use strandline_node::comparison::{Comparison, Side};
 use strandline_types::Offset;
 
 use crate::backend::Node;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader, reads, repair};
+use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader, reads, suspect_offsets};
 use strandline_log::LogError;
 use strandline_records::{Batch, take_fetched};
 use strandline_tiering::ColdFetch;
@@ -36,7 +36,7 @@ pub(super) async fn last_batch(
         .run(move || log.reader().read_checked(end - 1, 1, end)?.batches())
         .await;
     if let Ok(Err(LogError::Corrupt { .. })) = read {
-        repair::suspect_offsets(partition, end - 1..end);
+        suspect_offsets(partition, end - 1..end);
     }
     Ok(read
         .map_err(|error| failed(&error))?

@@ -4,10 +4,10 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
+use strandline_calls::import::{Report, TopicReport};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records, longer_wait};
 use strandline_env::Clock;
 use strandline_metadata::TopicImport;
-use strandline_node::import_messages::{Report, TopicReport};
 use strandline_types::{Offset, TopicId};
 
 use crate::copy::batches;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strandline_calls::import::Report;
 use strandline_coordinator::partition_for_key;
-use strandline_node::import_messages::Report;
 use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
 use crate::backend::{Committed, GroupOffsets, Node};

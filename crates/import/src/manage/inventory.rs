@@ -10,10 +10,10 @@ mod settings;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use strandline_calls::import::{Finding, Report, Subject};
 use strandline_client::{quotas, users};
 use strandline_config::{TopicKind, describe_topic, validate_group};
 use strandline_metadata::{ConfigResource, ConfigResourceType, ImportRecord};
-use strandline_node::import_messages::{Finding, Report, Subject};
 use strandline_types::is_internal_topic;
 
 use crate::backend::Node;

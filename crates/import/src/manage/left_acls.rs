@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use strandline_calls::import::{LeftAcl, LeftReason};
 use strandline_metadata::CopiedAcls;
-use strandline_node::import_messages::{LeftAcl, LeftReason};
 use strandline_types::{Acl, Permission};
 
 use crate::manage::acls::denies_all_writers;

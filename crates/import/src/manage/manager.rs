@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use strandline_node::call::Refusal;
-use strandline_node::import_messages::{Command, Report};
+use strandline_calls::Refusal;
+use strandline_calls::import::{Command, Report};
 use tokio::sync::Mutex;
 
 use crate::backend::Node;
@@ -52,7 +52,7 @@ impl Manager {
             let began = clock.instant();
             let mut trouble = None;
             let mut since_ms = i64::MAX;
-            if self.node.metadata.image().cluster().exporter() == Some(self.node.id)
+            if self.node.metadata.image().cluster().cut_coordinator() == Some(self.node.id)
                 && let Ok(mut report) = self
                     .exclusively(async |memory| Ok(status(&self.node, memory).await?.report))
                     .await
@@ -112,12 +112,13 @@ impl Manager {
     async fn refresh_acls(&self) -> Duration {
         let node = &self.node;
         let image = node.metadata.image();
-        let Some((import, exporter)) = image.import().zip(image.cluster().exporter()) else {
+        let Some((import, cut_coordinator)) = image.import().zip(image.cluster().cut_coordinator())
+        else {
             return INTERVAL;
         };
-        if exporter != node.id {
+        if cut_coordinator != node.id {
             self.last_acls
-                .adopt(node, &import.cluster_id, &[exporter])
+                .adopt(node, &import.cluster_id, &[cut_coordinator])
                 .await;
             return ACL_INTERVAL;
         }

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use futures::future::join_all;
+use strandline_calls::import::{Aborted, Promote, Report, State};
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{ChangeImport, Image};
-use strandline_node::import_messages::{Aborted, Promote, Report, State};
 use strandline_types::TopicId;
 
 use crate::backend::Node;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::slice;
 
+use strandline_calls::import::{Report, Restart};
 use strandline_client::partitions::EARLIEST;
 use strandline_metadata::ChangeImport;
-use strandline_node::import_messages::{Report, Restart};
 
 use crate::backend::Node;
 use crate::manage::round::{Memory, Round};

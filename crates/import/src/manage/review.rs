@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use strandline_calls::import::{Finding, Report, Subject};
+use strandline_config::units::spell_duration;
 use strandline_metadata::{Image, ImportRecord};
-use strandline_node::import_messages::{Finding, Report, Subject};
-use strandline_node::text::units::spell_duration;
 use strandline_types::{Acl, ResourceType};
 
 use crate::backend::Node;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_calls::import::{BlockedPartition, Report, State, TopicReport};
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{Image, ImportRecord, TopicImage, TopicImport};
-use strandline_node::import_messages::{BlockedPartition, Report, State, TopicReport};
 use strandline_types::{Offset, TIERED_COMPACTION};
 
 use crate::backend::{GroupOffsets, Node};
@@ -16,9 +16,9 @@ use crate::manage::progress::{Partitions, Tracker};
 use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Offsets, Survey};
 use crate::manage::{follow, groups, hidden_groups, purges, trimmed};
-use crate::source::acls::Listed;
+use crate::source::acls::{self, Listed};
 use crate::source::connections::{Result, Source};
-use crate::source::{self, acls};
+use crate::source::{self};
 
 /// A copy that follows a busy source reaches its end within this time.
 const CATCH_UP: Duration = Duration::from_millis(200);

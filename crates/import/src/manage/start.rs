@@ -1,8 +1,8 @@
 //! Plans and starts an import. A plan with a problem starts nothing.
 
+use strandline_calls::import::{Finding, Report, Start, State, Subject, TopicReport};
 use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_metadata::{ChangeImport, ImportRecord};
-use strandline_node::import_messages::{Finding, Report, Start, State, Subject, TopicReport};
 use strandline_types::{Acl, TopicName};
 
 use crate::backend::Node;

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::slice;
 
+use strandline_calls::import::{Report, State};
 use strandline_client::partitions::EARLIEST;
 use strandline_metadata::{Image, TopicImage, TopicImport};
-use strandline_node::import_messages::{Report, State};
 use strandline_types::{Offset, TopicId};
 
 use crate::backend::Node;

@@ -1,9 +1,9 @@
 //! Creates the client of the source, and words its errors for the operator.
 
+use strandline_bucket::bucket_options;
 use strandline_client::{Error, Router, Settings, Sockets, To, login_of, metadata_request};
 use strandline_config::HostPort;
 use strandline_metadata::ImportRecord;
-use strandline_node::bucket_options;
 use strandline_security::PortableClient;
 use strandline_wire::messages::{MetadataRequest, MetadataResponse};
 use strandline_wire::{Api, ErrorCode};

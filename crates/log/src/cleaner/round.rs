@@ -393,7 +393,7 @@ impl<'r> Round<'r> {
     }
 
     fn source(&self, segment: &SealedView) -> Result<SegmentSource, RoundError> {
-        let is_gone = || !self.log.local.lock_state().segments.has(&[segment.id]);
+        let is_gone = || !self.log.local.lock_state().segments().has(&[segment.id]);
         match SegmentSource::open(self.log, segment, self.buffer_bytes) {
             // Retention already deleted the segment.
             Err(e) if e.is_not_found() && is_gone() => Err(RoundError::Changed),
@@ -528,7 +528,7 @@ mod tests {
                 .append_as_leader(batch.build().unwrap(), 0, 0)
                 .unwrap();
             log.appender().roll(0).unwrap();
-            while log.local.lock_state().writer_base < end {
+            while log.local.lock_state().writer_base() < end {
                 std::thread::yield_now();
             }
         }
@@ -544,7 +544,7 @@ mod tests {
             .append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
         log.appender().roll(0).unwrap();
-        while log.local.lock_state().writer_base == 0 {
+        while log.local.lock_state().writer_base() == 0 {
             std::thread::yield_now();
         }
         // Nothing is dirty, so the round is first throttled while it rewrites a segment.

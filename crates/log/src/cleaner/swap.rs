@@ -28,7 +28,7 @@ pub(crate) fn replace_segments(
     }
     let done = swap(local, old, new);
     let mut state = local.lock_state();
-    state.cleaning.is_swapping = false;
+    state.cleaning_mut().is_swapping = false;
     local.wake_waiters(&state);
     drop(state);
     done.map(|()| true)
@@ -37,10 +37,10 @@ pub(crate) fn replace_segments(
 fn begin_swap(local: &LocalLog, old: &[SegmentId]) -> Result<bool, LogError> {
     let mut state = local.lock_state();
     local.check_open(&state)?;
-    if !state.config.is_compacted_locally() || !state.segments.has(old) {
+    if !state.config().is_compacted_locally() || !state.segments().has(old) {
         return Ok(false);
     }
-    state.cleaning.is_swapping = true;
+    state.cleaning_mut().is_swapping = true;
     Ok(true)
 }
 
@@ -73,10 +73,10 @@ fn swap(local: &LocalLog, old: &[SegmentId], new: Segment) -> Result<(), LogErro
     }
     let delay_ms = {
         let mut state = local.lock_state();
-        if let Some(segment) = state.segments.at_mut(new.base_offset) {
+        if let Some(segment) = state.segment_mut(new.base_offset) {
             segment.has_swap_suffix = false;
         }
-        state.config.file_delete_delay_ms
+        state.config().file_delete_delay_ms
     };
     local.files.evict(|base| bases.contains(&base));
     local
@@ -91,20 +91,16 @@ fn flush_folder(local: &LocalLog) -> Result<(), LogError> {
     local.dir().with_handles(|| local.files.flush_folder())
 }
 
-fn publish(local: &LocalLog, old: &[SegmentId], mut new: Segment) -> Result<(), LogError> {
+fn publish(local: &LocalLog, old: &[SegmentId], new: Segment) -> Result<(), LogError> {
     let end = {
         let mut state = local.lock_state();
         local.check_open(&state)?;
-        state.cleaning.swaps += 1;
-        new.incarnation = state.cleaning.swaps;
-        new.has_swap_suffix = true;
         let base = new.base_offset;
-        if !state.segments.replace(old, new) {
-            let reason = "segments were removed during a swap";
-            return Err(LogError::corrupt(&*local.folder(), reason));
-        }
+        state
+            .swap(old, new)
+            .map_err(|violation| local.halt(&mut state, &violation))?;
         local.dir().note_change();
-        let next = state.segments.floor(base).and_then(|(_, next)| next);
+        let next = state.segments().floor(base).and_then(|(_, next)| next);
         next.unwrap_or(base)
     };
     // Evict the cleaned range from memory. Otherwise a consumer could read aborted records that

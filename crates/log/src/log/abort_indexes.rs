@@ -62,7 +62,8 @@ impl AbortIndexes {
     /// caller can skip [`AbortIndexes::aborted_transactions`]. Does no I/O.
     pub fn may_have_aborted_from(&self, from: Offset) -> bool {
         let state = self.local.lock_state();
-        !state.unwritten_aborts.is_empty() || state.segments.from(from).any(|s| s.may_have_aborts())
+        !state.unwritten_aborts().is_empty()
+            || state.segments().from(from).any(|s| s.may_have_aborts())
     }
 
     /// Returns the local aborted transactions that overlap `[from, to)`, ordered by first offset.
@@ -122,7 +123,7 @@ impl AbortIndexes {
         self.local.check_open(&state)?;
         let log_end = self.local.offsets.log_end();
         let files = self.files_now(&state);
-        let segments = state.segments.with_ends(log_end);
+        let segments = state.segments().with_ends(log_end);
         let segments = segments.filter(|(segment, end)| {
             *end > offsets.start
                 && segment.base_offset < offsets.end
@@ -133,7 +134,7 @@ impl AbortIndexes {
             sum: segment.aborts,
             may_have_aborts: segment.may_have_aborts(),
             log_end,
-            unwritten: (state.unwritten_aborts.iter().copied())
+            unwritten: (state.unwritten_aborts().iter().copied())
                 .filter(|abort| (segment.base_offset..end).contains(&abort.last_offset))
                 .collect(),
             files,
@@ -143,7 +144,7 @@ impl AbortIndexes {
 
     fn files_now(&self, state: &LogState) -> FilesVersion {
         FilesVersion {
-            swaps: state.cleaning.swaps,
+            swaps: state.cleaning().swaps,
             generation: self.local.files.generation(),
         }
     }
@@ -207,7 +208,7 @@ impl AbortIndexes {
     fn is_current(&self, index: &AbortIndex) -> Result<bool, LogError> {
         let state = self.local.lock_state();
         self.local.check_open(&state)?;
-        let now = state.segments.floor(index.id.base_offset);
+        let now = state.segments().floor(index.id.base_offset);
         Ok(self.files_now(&state) == index.files
             && now.is_some_and(|found| found.0.id() == index.id))
     }
@@ -230,10 +231,10 @@ impl AbortIndexes {
             };
             let is_sealed = {
                 let mut state = self.local.lock_state();
-                if let Some(segment) = state.segments.at_mut(base).filter(|_| right.is_none()) {
+                if let Some(segment) = state.segment_mut(base).filter(|_| right.is_none()) {
                     segment.aborts.is_checked = true;
                 }
-                base < state.writer_base && index.unwritten.is_empty()
+                base < state.writer_base() && index.unwritten.is_empty()
             };
             match right {
                 None => return Ok(()),
@@ -249,7 +250,7 @@ impl AbortIndexes {
     fn ends_at(&self, base: Offset, end: Offset) -> bool {
         let state = self.local.lock_state();
         state
-            .segments
+            .segments()
             .floor(base)
             .is_some_and(|found| found.1 == Some(end))
     }
@@ -308,18 +309,18 @@ impl AbortIndexes {
     fn seal(&self, base: Offset) -> Result<(), LogError> {
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
-        if state.segments.active().base_offset == base {
+        if state.segments().active().base_offset == base {
             self.local
                 .roll_if_not_empty(&mut state, self.local.dir().clock.now_ms());
         }
         self.local.wait_until(&mut state, |state| {
-            let queue = &state.queue;
-            state.writer_base > base
+            let queue = state.queue();
+            state.writer_base() > base
                 || queue.is_done()
                 || queue.is_waiting_for_space
                 || queue.is_parked
         })?;
-        (state.writer_base > base)
+        (state.writer_base() > base)
             .then_some(())
             .ok_or(LogError::Closed)
     }
@@ -337,7 +338,7 @@ impl AbortIndexes {
         let kind = SegmentFile::TransactionIndex;
         let base = index.id.base_offset;
         let file = match self.local.open_segment_file(index.id, kind) {
-            Err(e) if e.is_not_found() && !self.local.lock_state().cleaning.is_swapping => {
+            Err(e) if e.is_not_found() && !self.local.lock_state().cleaning().is_swapping => {
                 self.local.files.open(base, kind, true)?
             }
             file => file?,
@@ -353,8 +354,7 @@ impl AbortIndexes {
             .map_err(|e| LogError::io("repair", &*path, e))?;
         let mut state = self.local.lock_state();
         if let Some(segment) = state
-            .segments
-            .at_mut(base)
+            .segment_mut(base)
             .filter(|segment| segment.id() == index.id)
         {
             segment.aborts = AbortSum::of(entries);

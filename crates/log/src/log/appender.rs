@@ -84,13 +84,13 @@ impl Appender {
             // Load it once, and under the lock, which a move also takes.
             dir = self.local.dir();
             self.local.check_open_in(&dir, &state)?;
-            if state.epochs.is_fenced(epoch) {
+            if state.epochs().is_fenced(epoch) {
                 return Err(AppendError::LeadershipOver { epoch });
             }
-            if state.config.is_importing {
+            if state.config().is_importing {
                 return self.while_importing(&header, epoch);
             }
-            let segment_bytes = state.config.segment_bytes;
+            let segment_bytes = state.config().segment_bytes;
             if batch.size_in_bytes() as u64 > segment_bytes {
                 let size = batch.size_in_bytes();
                 return Err(AppendError::BatchLargerThanSegment {
@@ -108,7 +108,7 @@ impl Appender {
                     "the offset would overflow".into(),
                 ));
             }
-            let marker = match state.producers.check(&batch, &header, checks) {
+            let marker = match state.producers().check(&batch, &header, checks) {
                 Ok(Verdict::Append(marker)) => marker,
                 Ok(Verdict::Duplicate(original)) => {
                     return Ok(self.duplicate(&header, original, epoch));
@@ -126,7 +126,7 @@ impl Appender {
             batch.set_offset_and_epoch(header.base_offset, epoch);
             let lateness_ms = batch.max_lateness_ms();
             let appended = self.append_locked(&dir, &mut state, batch, &header, marker, now_ms);
-            let active = state.segments.active_mut();
+            let active = state.active_mut();
             active.lateness.add(&header, lateness_ms);
             if let Some(lateness_ms @ 1..) = lateness_ms {
                 active.note_oldest(&header, lateness_ms);
@@ -162,7 +162,7 @@ impl Appender {
             self.local.check_open_in(&dir, &state)?;
             dir.check_room(|| {
                 // The marker comes after the leader's other records.
-                let is_awaited = state.producers.open_transactions().count > 0;
+                let is_awaited = state.producers().open_transactions().count > 0;
                 self.urgency_of(&header)
                     .or(is_awaited.then_some(Urgency::Progress))
             })?;
@@ -200,8 +200,8 @@ impl Appender {
         let mut state = self.local.lock_state();
         let dir = self.local.dir();
         self.local.check_open_in(&dir, &state)?;
-        if state.epochs.is_fenced(epoch)
-            || !state.config.is_importing
+        if state.epochs().is_fenced(epoch)
+            || !state.config().is_importing
             || self.local.offsets.log_end() != end
         {
             return Err(AppendError::LeadershipOver { epoch });
@@ -226,10 +226,10 @@ impl Appender {
     /// their number. On a full disk, the markers wait in the write queue.
     pub fn abort_imported(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<usize, AppendError> {
         let mut state = self.local.lock_state();
-        if state.config.is_importing || state.epochs.is_fenced(epoch) {
+        if state.config().is_importing || state.epochs().is_fenced(epoch) {
             return Ok(0);
         }
-        let open = state.producers.imported_transactions();
+        let open = state.producers().imported_transactions();
         for (id, entry) in &open {
             let dir = self.local.dir();
             self.local.check_open_in(&dir, &state)?;
@@ -256,7 +256,7 @@ impl Appender {
     pub fn roll_below(&self, offset: Offset, now_ms: i64) -> Result<bool, LogError> {
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
-        let is_due = state.segments.active().base_offset < offset;
+        let is_due = state.segments().active().base_offset < offset;
         Ok(is_due && self.local.roll_if_not_empty(&mut state, now_ms))
     }
 
@@ -319,57 +319,29 @@ impl Appender {
         marker: Option<EndTransactionMarker>,
         now_ms: i64,
     ) -> Appended {
-        state.is_changed = true;
         let base_offset = header.base_offset;
         if state
-            .epochs
+            .epochs_mut()
             .assign(header.partition_leader_epoch, base_offset)
         {
             self.local.push_epochs(state);
         }
-        state.transactions_end = match header.attributes.is_transactional() {
-            true => Some(header.next_offset()),
-            false => state.transactions_end.or(Some(base_offset)),
-        };
-        let active = state.segments.active();
-        let config = &state.config;
-        if should_roll(active, state.segments.len(), header, config, now_ms).is_some()
+        let active = state.segments().active();
+        let config = state.config();
+        if should_roll(active, state.segments().len(), header, config, now_ms).is_some()
             || outgrows_disk(active, config, dir.reserve.disk_bytes())
         {
             self.local.roll(state, self.next_base(header), now_ms);
         }
-        let interval = state.config.index_interval_bytes;
-        state.segments.active_mut().append(header, interval, now_ms);
-        match marker {
-            // Compaction emptied this marker, so its transaction is already complete.
-            None if header.attributes.is_control() => {}
-            None => {
-                state.producers.apply_data(header);
-                if header.attributes.is_transactional() {
-                    state.producers.observe_transaction(base_offset, now_ms);
-                }
-            }
-            Some(marker) => {
-                if let Some(aborted) = state.producers.apply_marker(header, marker) {
-                    let active = state.segments.active_mut();
-                    active.has_aborts = true;
-                    active.aborts.add(&aborted);
-                    state.unwritten_aborts.push(aborted);
-                    self.local
-                        .push_item(state, WriteItem::Aborted(Box::new(aborted)));
-                }
-            }
+        if let Some(aborted) = state.append(header, marker, now_ms) {
+            self.local
+                .push_item(state, WriteItem::Aborted(Box::new(aborted)));
         }
         let batch = Arc::new(batch);
         self.local.tail.push(Arc::clone(&batch), &dir.tail);
         self.local.offsets.appended(header.next_offset());
         let size = batch.size_in_bytes();
-        if state.config.remote {
-            state
-                .producer_history
-                .appended(size, &state.producers, header.next_offset());
-        }
-        state.queue.bytes += size;
+        state.queue_mut().bytes += size;
         dir.backlog_bytes.fetch_add(size, Ordering::Relaxed);
         self.local.push_item(state, WriteItem::Batch(batch));
         let by_broker = header.attributes.timestamp_type() == TimestampType::LogAppendTime;

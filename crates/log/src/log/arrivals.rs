@@ -24,7 +24,7 @@ impl LogArrivals {
     /// Returns the end of the segment that has `offset`, and the time of its last write.
     pub fn of_segment_at(&self, offset: Offset) -> Option<(Offset, i64)> {
         let state = self.local.lock_state();
-        let (segment, next_base) = state.segments.floor(offset)?;
+        let (segment, next_base) = state.segments().floor(offset)?;
         let end = next_base.unwrap_or_else(|| self.local.offsets.log_end());
         Some((end, segment.modified_ms))
     }
@@ -35,7 +35,7 @@ impl LogArrivals {
         if self.local.check_open(&state).is_err() {
             return;
         }
-        let segments = state.segments.with_ends(self.local.offsets.log_end());
+        let segments = state.segments().with_ends(self.local.offsets.log_end());
         let bases: Vec<_> = segments
             .filter(|(segment, end)| {
                 offsets.contains(&(end - 1)) && segment.size > 0 && segment.modified_ms > arrival_ms
@@ -43,7 +43,7 @@ impl LogArrivals {
             .map(|(segment, _)| segment.base_offset)
             .collect();
         for base in bases {
-            if let Some(segment) = state.segments.at_mut(base) {
+            if let Some(segment) = state.segment_mut(base) {
                 segment.modified_ms = arrival_ms;
             }
             self.local.push_item(&mut state, WriteItem::Arrival(base));

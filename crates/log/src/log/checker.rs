@@ -81,7 +81,7 @@ impl LogChecker {
                 bytes: slice.position..slice.position + slice.len as u64,
                 offsets: from..end.unwrap_or(read.end_offset),
                 epochs: epochs
-                    .get_or_insert_with(|| self.local.lock_state().epochs.history.clone()),
+                    .get_or_insert_with(|| self.local.lock_state().epochs().history.clone()),
             };
             let found = match &mut buffer {
                 Some(buffer) => batches.load(&mut buffer[size..size + slice.len]),
@@ -156,7 +156,7 @@ impl LogChecker {
         extent: Extent,
     ) -> Result<Vec<CorruptRange>, LogError> {
         let generation = self.local.files.generation();
-        let epochs = self.local.lock_state().epochs.history.clone();
+        let epochs = self.local.lock_state().epochs().history.clone();
         let file = self.local.open_segment_file(id, SegmentFile::Log)?;
         let path = SegmentFile::Log.path(&self.local.folder(), extent.base);
         let batches = BatchRange {
@@ -190,10 +190,10 @@ impl LogChecker {
         // The damage may have prevented the check of the aborted transactions.
         let mut state = self.local.lock_state();
         let base = state
-            .segments
+            .segments()
             .floor(corrupt.damage.from)
             .map(|found| found.0.base_offset);
-        if let Some(segment) = base.and_then(|base| state.segments.at_mut(base)) {
+        if let Some(segment) = base.and_then(|base| state.segment_mut(base)) {
             segment.aborts.is_checked = false;
         }
         Ok(())
@@ -238,7 +238,7 @@ impl LogChecker {
         let end = extents.last().map_or(0, |extent| extent.end);
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
-        let old = state.epochs.history.entries().iter();
+        let old = state.epochs().history.entries().iter();
         let old = old.map(|entry| (entry.epoch, entry.start_offset));
         let earlier = old
             .clone()
@@ -246,8 +246,8 @@ impl LogChecker {
         let found = runs.iter().map(|run| (run.epoch, run.start_offset));
         let later = old.filter(|(_, start)| *start >= end);
         let new = LeaderEpochs::new(earlier.chain(found).chain(later));
-        let is_changed = new != state.epochs.history;
-        state.epochs.history = new;
+        let is_changed = new != state.epochs().history;
+        state.epochs_mut().history = new;
         self.local.push_epochs(&mut state);
         Ok(is_changed)
     }

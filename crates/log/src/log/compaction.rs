@@ -58,7 +58,8 @@ impl LogCompaction {
     /// Returns a number that changes when compaction rewrites a segment, or `None` if the log was
     /// never compacted.
     pub fn cleanings(&self) -> Option<u32> {
-        let cleaning = &self.local.lock_state().cleaning;
+        let state = self.local.lock_state();
+        let cleaning = state.cleaning();
         (cleaning.cleaned_to.is_some() || cleaning.swaps > 0).then_some(cleaning.swaps)
     }
 
@@ -83,15 +84,19 @@ impl LogCompaction {
     pub(crate) fn cleaner_view(&self) -> Option<LogFacts> {
         let state = self.local.lock_state();
         if self.local.check_open(&state).is_err()
-            || !state.config.is_compacted_locally()
-            || state.cleaning.is_swapping
+            || !state.config().is_compacted_locally()
+            || state.cleaning().is_swapping
         {
             return None;
         }
         let offsets = self.local.offsets.view();
         // After a roll, the writer may still be writing the old segment. Treat that as active too.
-        let active_base = state.segments.active().base_offset.min(state.writer_base);
-        let sealed = state.segments.iter().map_while(|s| {
+        let active_base = state
+            .segments()
+            .active()
+            .base_offset
+            .min(state.writer_base());
+        let sealed = state.segments().iter().map_while(|s| {
             (s.base_offset < active_base).then_some(SegmentFacts {
                 base_offset: s.base_offset,
                 size: s.size,
@@ -104,7 +109,7 @@ impl LogCompaction {
         Some(LogFacts {
             sealed: sealed.collect(),
             active_base,
-            cleaned_to: state.cleaning.cleaned_to,
+            cleaned_to: state.cleaning().cleaned_to,
             log_start: offsets.log_start,
             log_end: offsets.log_end,
             last_stable: limits
@@ -118,7 +123,7 @@ impl LogCompaction {
         let state = self.local.lock_state();
         self.local.check_open(&state)?;
         let views = state
-            .segments
+            .segments()
             .with_ends(self.local.offsets.log_end())
             .take_while(|(s, _)| s.base_offset < end)
             .map(|(s, next_offset)| SealedView {
@@ -136,7 +141,7 @@ impl LogCompaction {
     /// Returns the last position of each unexpired producer.
     pub(crate) fn producer_positions(&self) -> HashMap<ProducerId, ProducerPosition> {
         let state = self.local.lock_state();
-        let entries = state.producers.entries().iter();
+        let entries = state.producers().entries().iter();
         entries
             .map(|(id, entry)| {
                 let last_offset = entry.last_data_offset();
@@ -154,7 +159,7 @@ impl LogCompaction {
         {
             let mut state = self.local.lock_state();
             self.local.check_open(&state)?;
-            state.cleaning.cleaned_to = Some(end);
+            state.cleaning_mut().cleaned_to = Some(end);
             self.local.dir().note_change();
         }
         self.local.dir().write_cleaner_checkpoint()
@@ -165,20 +170,18 @@ impl LogCompaction {
     pub(crate) fn roll_for_compaction(&self, now_ms: i64) -> Result<bool, LogError> {
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
-        let lag_ms = state.config.max_compaction_lag_ms;
-        let active: &Segment = state.segments.active();
+        let lag_ms = state.config().max_compaction_lag_ms;
+        let active: &Segment = state.segments().active();
         let age = now_ms.saturating_sub(active.first_append_ms);
-        Ok(
-            state.config.compact
-                && age > lag_ms
-                && self.local.roll_if_not_empty(&mut state, now_ms),
-        )
+        Ok(state.config().compact
+            && age > lag_ms
+            && self.local.roll_if_not_empty(&mut state, now_ms))
     }
 
     /// Returns true if the log is being truncated or moved, or is closed or deleted. The cleaner must
     /// then release the partition directory.
     pub(crate) fn must_release_folder(&self) -> bool {
         let state = self.local.lock_state();
-        state.status != Status::Open || state.is_moving
+        state.status() != Status::Open || state.is_moving()
     }
 }

@@ -28,7 +28,7 @@ impl LogEpochs {
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
         state
-            .epochs
+            .epochs_mut()
             .begin_leadership(epoch, self.local.offsets.log_end());
         Ok(())
     }
@@ -36,32 +36,35 @@ impl LogEpochs {
     /// Ends the leadership of `epoch`. Appends with this or an earlier epoch are then rejected.
     pub fn end_leadership(&self, epoch: LeaderEpoch) {
         let mut state = self.local.lock_state();
-        state.epochs.end_leadership(epoch);
+        state.epochs_mut().end_leadership(epoch);
     }
 
     /// Removes trailing epochs without records. A follower gets its epochs from the leader.
     pub fn forget_empty(&self) {
         let mut state = self.local.lock_state();
-        if state.epochs.forget_empty(self.local.offsets.log_end()) {
+        if state
+            .epochs_mut()
+            .forget_empty(self.local.offsets.log_end())
+        {
             self.local.push_epochs(&mut state);
         }
     }
 
     /// Returns the newest leader epoch.
     pub fn latest(&self) -> Option<LeaderEpoch> {
-        self.local.lock_state().epochs.history.latest()
+        self.local.lock_state().epochs().history.latest()
     }
 
     /// Returns all leader epochs since the log start offset.
     pub fn history(&self) -> LeaderEpochs {
-        self.local.lock_state().epochs.history.clone()
+        self.local.lock_state().epochs().history.clone()
     }
 
     /// Returns the leader epoch in which `offset` was, or will be, written.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.local
             .lock_state()
-            .epochs
+            .epochs()
             .history
             .epoch_for_offset(offset)
     }
@@ -70,7 +73,7 @@ impl LogEpochs {
     pub fn end_offset_for(&self, epoch: LeaderEpoch) -> EpochEnd {
         let state = self.local.lock_state();
         state
-            .epochs
+            .epochs()
             .history
             .end_offset_for(epoch, self.local.offsets.log_end())
     }
@@ -80,7 +83,7 @@ impl LogEpochs {
     pub fn restore(&self, older: &LeaderEpochs) -> Result<(), LogError> {
         let mut state = self.local.lock_state();
         self.local.check_open(&state)?;
-        if state.epochs.history.complete_with(older) {
+        if state.epochs_mut().history.complete_with(older) {
             self.local.push_epochs(&mut state);
         }
         Ok(())

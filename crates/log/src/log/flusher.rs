@@ -49,7 +49,7 @@ impl LogFlusher {
 
     /// Flushes the written batches below `offset`.
     pub(crate) fn flush_to(&self, offset: Offset) -> Result<(), LogError> {
-        self.flush_when(offset, |state| !state.is_moving)
+        self.flush_when(offset, |state| !state.is_moving())
     }
 
     /// Like [`LogFlusher::flush_to`], for the writer. It must not wait for a move, which waits for the writer.
@@ -111,7 +111,7 @@ impl LogFlusher {
         let end = self.local.offsets.log_end();
         let segments: Vec<(SegmentId, Offset)> = {
             let state = self.local.lock_state();
-            let ends = state.segments.with_ends(end);
+            let ends = state.segments().with_ends(end);
             ends.filter(|(_, next)| *next > from)
                 .map(|(s, next)| (s.id(), next))
                 .collect()
@@ -142,7 +142,7 @@ impl LogFlusher {
     ) -> Result<(), LogError> {
         let size = {
             let mut state = self.local.lock_state();
-            let sealed = state.segments.at_mut(segment.base_offset);
+            let sealed = state.segment_mut(segment.base_offset);
             let sealed = sealed.filter(|s| s.id() == segment && s.preallocated_to > 0);
             sealed.map(|sealed| {
                 sealed.preallocated_to = 0;
@@ -174,15 +174,15 @@ impl LogFlusher {
             }
             self.local.check_open(&state)?;
             _folder = self.local.use_folder_locked(&mut state);
-            let ends = state.segments.with_ends(self.local.offsets.log_end());
+            let ends = state.segments().with_ends(self.local.offsets.log_end());
             let ends = ends.map(|(segment, next)| (segment.id(), next));
             // A power loss can bring back a segment that retention is deleting. If its end were
             // missing, recovery would remove the flushed segments after it.
-            let all = state.deleting.iter().copied().chain(ends);
+            let all = state.deleting().iter().copied().chain(ends);
             let touched = all.filter(|(s, next)| *next > from && s.base_offset < end);
             touched
                 .map(|(s, next)| {
-                    let is_sealed = next <= end && s.base_offset < state.writer_base;
+                    let is_sealed = next <= end && s.base_offset < state.writer_base();
                     (s, is_sealed.then_some(next))
                 })
                 .collect()
@@ -234,11 +234,11 @@ impl LogFlusher {
         let _no_truncation = self.local.use_folder()?;
         let segment = {
             let mut state = self.local.lock_state();
-            if base >= state.writer_base {
+            if base >= state.writer_base() {
                 // A truncation has made the segment active again. Trimming it could cut a write.
                 return Ok(());
             }
-            state.segments.at_mut(base).map(|s| s.id())
+            state.segment_mut(base).map(|s| s.id())
         };
         match segment.map(|segment| self.flush_segment(segment, Some(next))) {
             Some(Err(e)) if e.is_not_found() => Ok(()),

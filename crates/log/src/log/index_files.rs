@@ -13,7 +13,7 @@ pub(crate) fn write_indexes(log: &LocalLog, base: Offset, end: Offset) -> Result
     let limit = u32::try_from(end.saturating_sub(base)).unwrap_or(u32::MAX);
     let (offsets, times) = {
         let mut state = log.lock_state();
-        let Some(segment) = state.segments.at_mut(base) else {
+        let Some(segment) = state.segment_mut(base) else {
             return Ok(());
         };
         (
@@ -43,7 +43,7 @@ fn write_index<E: IndexEntry>(
     let file = log.files.open(base, kind, true)?;
     sys::write_all_at(&file, &entries.bytes, entries.position)
         .map_err(|e| LogError::io("write", kind.path(&log.folder(), base), e))?;
-    if let Some(segment) = log.lock_state().segments.at_mut(base) {
+    if let Some(segment) = log.lock_state().segment_mut(base) {
         index(segment).written(entries.count);
     }
     Ok(())
@@ -55,7 +55,7 @@ pub(crate) fn seal_files(log: &LocalLog, base: Offset) -> Result<(), LogError> {
     write_indexes(log, base, Offset::MAX)?;
     let (offset_bytes, time_bytes) = {
         let mut state = log.lock_state();
-        let Some(segment) = state.segments.at_mut(base) else {
+        let Some(segment) = state.segment_mut(base) else {
             return Ok(());
         };
         (

@@ -35,9 +35,9 @@ pub(super) fn repair(
     let (count, epochs) = {
         let state = local.lock_state();
         local.check_open(&state)?;
-        let segment = state.segments.floor(extent.base);
+        let segment = state.segments().floor(extent.base);
         let count = segment.map_or(0, |(segment, _)| segment.offset_index.file_len());
-        (count, state.epochs.history.clone())
+        (count, state.epochs().history.clone())
     };
     let batches = Batches {
         file: &*local.open_segment_file(id, SegmentFile::Log)?,

@@ -64,18 +64,22 @@ impl LogLifecycle {
         let (delay_ms, target) = {
             let mut state = self.local.lock_state();
             self.local
-                .wait_until(&mut state, |s| !s.is_truncating() && !s.is_moving)?;
+                .wait_until(&mut state, |s| !s.is_truncating() && !s.is_moving())?;
             self.local.check_open(&state)?;
-            state.status = Status::Deleted;
+            state.set_status(Status::Deleted);
             self.local.wake_waiters(&state); // a thread may be waiting for a write dropped below
-            let bytes = state.queue.clear();
+            let bytes = state.queue_mut().clear();
             self.local
                 .dir()
                 .backlog_bytes
                 .fetch_sub(bytes, Ordering::Relaxed);
-            self.local
-                .wait_until(&mut state, |s| !s.queue.is_scheduled && s.folder_users == 0)?;
-            (state.config.file_delete_delay_ms, self.marked_folder(mark))
+            self.local.wait_until(&mut state, |s| {
+                !s.queue().is_scheduled && s.folder_users() == 0
+            })?;
+            (
+                state.config().file_delete_delay_ms,
+                self.marked_folder(mark),
+            )
         };
         self.local.forget_resume_point()?;
         self.local.tail.clear(&self.local.dir().tail);
@@ -102,24 +106,24 @@ impl LogLifecycle {
         let (segment, end, snapshot) = {
             let mut state = self.local.lock_state();
             self.local
-                .wait_until(&mut state, |s| s.status != Status::Truncating)?;
+                .wait_until(&mut state, |s| s.status() != Status::Truncating)?;
             self.local.check_open(&state)?;
-            state.status = Status::Closed;
+            state.set_status(Status::Closed);
             self.local.wait_until(&mut state, |s| {
-                s.queue.is_waiting_for_space || s.queue.is_done()
+                s.queue().is_waiting_for_space || s.queue().is_done()
             })?;
-            if state.queue.is_waiting_for_space {
+            if state.queue().is_waiting_for_space {
                 return Err(self.local.disk_full());
             }
-            if !state.is_changed {
+            if !state.is_changed() {
                 return Ok(false);
             }
-            let active = state.segments.active_mut();
+            let active = state.active_mut();
             active.index_max_timestamp();
             (
                 active.id(),
                 self.local.offsets.log_end(),
-                producer_snapshot::encode(&state.producers),
+                producer_snapshot::encode(state.producers()),
             )
         };
         let base = segment.base_offset;

@@ -29,19 +29,19 @@ impl LogProducers {
 
     /// Returns the state of each producer, for DescribeProducers.
     pub fn entries(&self) -> HashMap<ProducerId, ProducerEntry> {
-        self.local.lock_state().producers.entries().clone()
+        self.local.lock_state().producers().entries().clone()
     }
 
     /// Returns the number of producers whose state the log keeps.
     pub fn count(&self) -> usize {
-        self.local.lock_state().producers.entries().len()
+        self.local.lock_state().producers().entries().len()
     }
 
     /// Returns the offset of a producer's last record, if it has one in its current epoch.
     pub fn last_offset_of(&self, producer_id: ProducerId) -> Option<Offset> {
         let state = self.local.lock_state();
         let batch = state
-            .producers
+            .producers()
             .entries()
             .get(&producer_id)?
             .batches()
@@ -52,18 +52,13 @@ impl LogProducers {
     /// Removes producers that were idle for `producer.id.expiration.ms` and returns their number
     /// (P-59).
     pub fn expire(&self, now_ms: i64) -> usize {
-        let state = &mut *self.local.lock_state();
-        let expired = state
-            .producers
-            .expire(now_ms, state.config.producer_id_expiration_ms);
-        state.producer_history.shrink(&state.producers);
-        expired
+        self.local.lock_state().expire_producers(now_ms)
     }
 
     /// Returns the highest producer id below `limit` in the producer state.
     pub(crate) fn highest_id(&self, limit: ProducerId) -> Option<ProducerId> {
         let state = self.local.lock_state();
-        let ids = state.producers.entries().keys().copied();
+        let ids = state.producers().entries().keys().copied();
         ids.filter(|id| *id < limit).max()
     }
 
@@ -76,7 +71,7 @@ impl LogProducers {
     ) -> Option<VerificationGuard> {
         self.local
             .lock_state()
-            .producers
+            .producers_mut()
             .begin_verification(request, now_ms)
     }
 
@@ -89,19 +84,19 @@ impl LogProducers {
         guard: VerificationGuard,
     ) -> bool {
         let state = self.local.lock_state();
-        state.producers.holds_guard(producer_id, epoch, guard)
+        state.producers().holds_guard(producer_id, epoch, guard)
     }
 
     /// Cancels [`LogProducers::begin_verification`] after a permanent rejection by the coordinator.
     pub fn end_verification(&self, producer_id: ProducerId, epoch: ProducerEpoch) {
         let mut state = self.local.lock_state();
-        state.producers.end_verification(producer_id, epoch);
+        state.producers_mut().end_verification(producer_id, epoch);
     }
 
     /// Returns true if a producer that has not expired has used a transaction on this partition.
     pub fn has_transactions(&self) -> bool {
         let state = self.local.lock_state();
-        let mut producers = state.producers.entries().values();
+        let mut producers = state.producers().entries().values();
         producers.any(|producer| {
             producer.coordinator_epoch >= 0 || producer.current_txn_first_offset >= 0
         })
@@ -111,14 +106,14 @@ impl LogProducers {
     pub fn transactions_end(&self) -> Offset {
         let state = self.local.lock_state();
         state
-            .transactions_end
+            .transactions_end()
             .unwrap_or(self.local.offsets.log_end())
     }
 
     /// Returns true if this producer's open transaction holds back the last stable offset.
     pub fn is_awaited(&self, producer_id: ProducerId) -> bool {
         let state = self.local.lock_state();
-        let entry = state.producers.entries().get(&producer_id);
+        let entry = state.producers().entries().get(&producer_id);
         entry.is_some_and(|producer| {
             producer.current_txn_first_offset == self.local.offsets.view().last_stable
         })
@@ -129,18 +124,20 @@ impl LogProducers {
     /// loaded with the transaction, the time starts at the first call.
     pub fn transaction_at(&self, first_offset: Offset, now_ms: i64) -> Option<(ProducerId, i64)> {
         let mut state = self.local.lock_state();
-        let (id, since_ms) = state.producers.observe_transaction(first_offset, now_ms)?;
+        let (id, since_ms) = state
+            .producers_mut()
+            .observe_transaction(first_offset, now_ms)?;
         Some((id, now_ms.saturating_sub(since_ms).max(0)))
     }
 
     /// Returns a summary of the open transactions.
     pub fn open_transactions(&self) -> OpenTransactions {
-        self.local.lock_state().producers.open_transactions()
+        self.local.lock_state().producers().open_transactions()
     }
 
     /// Returns the producers of the open imported transactions.
     pub fn imported_transactions(&self) -> Vec<(ProducerId, ProducerEntry)> {
-        self.local.lock_state().producers.imported_transactions()
+        self.local.lock_state().producers().imported_transactions()
     }
 
     /// Returns the state of the producers before the batch at `offset`, which must be on the disk or
@@ -196,10 +193,10 @@ impl LogProducers {
         let mut state = self.local.lock_state();
         self.local.check_open(&state).ok()?;
         if offset == self.local.offsets.log_end() {
-            return Some(StateCopy::of(&state.producers, offset));
+            return Some(StateCopy::of(state.producers(), offset));
         }
-        let base = state.segments.floor(offset - 1)?.0.base_offset;
-        let copy = state.producer_history.take_nearest(offset);
+        let base = state.segments().floor(offset - 1)?.0.base_offset;
+        let copy = state.take_producers_near(offset);
         copy.filter(|copy| copy.offset >= base)
     }
 }

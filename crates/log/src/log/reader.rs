@@ -123,7 +123,7 @@ impl LogReader {
         let state = self.local.lock_state();
         if offset == self.local.offsets.written_end() {
             return Ok(state
-                .segments
+                .segments()
                 .floor(offset)
                 .map(|(segment, _)| LogPosition {
                     offset,
@@ -134,7 +134,7 @@ impl LogReader {
         drop(state);
         let slice = self.written_slice(offset, Offset::MAX)?;
         let state = self.local.lock_state();
-        let segment = state.segments.floor(offset);
+        let segment = state.segments().floor(offset);
         Ok(slice
             .zip(segment)
             .map(|((slice, _), (segment, _))| LogPosition {
@@ -150,7 +150,7 @@ impl LogReader {
         let all = self.checker().find_corruption(offset..offset + 1)?;
         let found = all.iter().find(|corrupt| corrupt.damage.to > offset);
         let state = self.local.lock_state();
-        let segment = state.segments.floor(offset);
+        let segment = state.segments().floor(offset);
         Ok(found
             .zip(segment)
             .map(|(corrupt, (segment, _))| LogPosition {

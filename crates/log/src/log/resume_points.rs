@@ -52,7 +52,7 @@ impl ResumePoints {
         let mut waiting = self.waiting.lock();
         let earlier = waiting.take();
         let state = self.local.lock_state();
-        if state.status != Status::Open || state.is_moving || !self.is_in(request) {
+        if state.status() != Status::Open || state.is_moving() || !self.is_in(request) {
             return None;
         }
         let generation = self.local.files.generation();
@@ -65,8 +65,8 @@ impl ResumePoints {
         }
         let earlier = earlier.map(|taken| taken.point);
         let last = earlier.as_ref().map(ResumePoint::position);
-        let gain = Position::bytes_after(last.or(request.saved), &state.segments);
-        let cost = ResumePoint::max_bytes(&state.segments, &state.producers);
+        let gain = Position::bytes_after(last.or(request.saved), state.segments());
+        let cost = ResumePoint::max_bytes(state.segments(), state.producers());
         if gain == 0 || gain < cost * request.min_gain {
             return earlier;
         }
@@ -86,21 +86,22 @@ impl ResumePoints {
     /// The writer works in order, so the epochs, the aborted transactions and the indexes of the
     /// earlier segments are then in their files too.
     fn is_written(&self, state: &LogState, point: &ResumePoint) -> bool {
-        point.end <= self.local.offsets.written_end() && point.position().base <= state.writer_base
+        point.end <= self.local.offsets.written_end()
+            && point.position().base <= state.writer_base()
     }
 
     fn copy(&self, state: &LogState) -> ResumePoint {
-        let active = state.segments.active();
+        let active = state.segments().active();
         let end = self.local.offsets.log_end();
-        let sealed = state.segments.iter().take(state.segments.len() - 1);
+        let sealed = state.segments().iter().take(state.segments().len() - 1);
         ResumePoint {
             file: FileStamp::default(),
             end,
-            last_epoch: state.epochs.history.epoch_for_offset(end - 1),
+            last_epoch: state.epochs().history.epoch_for_offset(end - 1),
             high_watermark: self.local.offsets.high_watermark(),
             segment: PartialSegment::of(active),
             sealed: sealed.map(Outline::of).collect(),
-            producers: state.producers.copy_for_segment(active.base_offset),
+            producers: state.producers().copy_for_segment(active.base_offset),
         }
     }
 }

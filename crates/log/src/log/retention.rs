@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use strandline_types::{ArrivalGrace, Offset};
 
 use crate::error::LogError;
+use crate::invariants::Removal;
 use crate::janitor::Task;
 use crate::local_log::{LocalLog, LogState, Status};
 use crate::log::start::LogStart;
@@ -112,6 +113,8 @@ impl LogRetention {
         pass: Pass,
     ) -> Result<RetentionOutcome, LogError> {
         let mut outcome = RetentionOutcome::default();
+        let tiered_end =
+            highest_offset_in_remote_storage.map_or(0, |offset| offset.saturating_add(1));
         let _only_pass = self.local.lock_segments();
         let (failed_deletions, folder) = {
             let mut state = self.local.lock_state();
@@ -128,34 +131,38 @@ impl LogRetention {
             let mut state = self.local.lock_state();
             self.local.check_open(&state)?;
             let mut plan = self.plan(&state, now_ms, highest_offset_in_remote_storage, pass);
-            if state.cleaning.is_swapping {
+            if state.cleaning().is_swapping {
                 plan.delete = 0; // leave these segments to the next pass
             }
             outcome.rolled = pass == Pass::Full
                 && plan.roll_active
                 && self.local.roll_if_not_empty(&mut state, now_ms);
-            let removed = if plan.delete == state.segments.len() {
+            let removed = if plan.delete == state.segments().len() {
                 // L-5: all segments are due, so first roll a new, empty one.
                 self.local.roll_if_not_empty(&mut state, now_ms);
-                let base = state.segments.active().base_offset;
+                let base = state.segments().active().base_offset;
                 self.local.wait_until(&mut state, |s| {
-                    s.status != Status::Open
-                        || s.queue.is_waiting_for_space
-                        || s.writer_base >= base
+                    s.status() != Status::Open
+                        || s.queue().is_waiting_for_space
+                        || s.writer_base() >= base
                 })?;
                 self.local.check_open(&state)?;
                 // Count again: segments may have been removed, merged or added while the lock was
                 // released.
-                let ends = state.segments.iter().skip(1).map(|s| s.base_offset);
+                let ends = state.segments().iter().skip(1).map(|s| s.base_offset);
                 // On a full disk, the writer may not have completed the roll.
                 let due = ends
-                    .take_while(|end| *end <= base.min(state.writer_base))
+                    .take_while(|end| *end <= base.min(state.writer_base()))
                     .count();
-                // If a swap has started, leave the segments to the next pass.
-                let due = if state.cleaning.is_swapping { 0 } else { due };
-                self.detach_segments(&mut state, due, pass)
+                // If a swap or the tiering has started, leave the segments to the next pass.
+                let due = if state.cleaning().is_swapping || state.config().remote {
+                    0
+                } else {
+                    due
+                };
+                self.detach_segments(&mut state, due, tiered_end, pass)?
             } else {
-                self.detach_segments(&mut state, plan.delete, pass)
+                self.detach_segments(&mut state, plan.delete, tiered_end, pass)?
             };
             (removed, self.local.use_folder_locked(&mut state))
         };
@@ -191,9 +198,9 @@ impl LogRetention {
         pass: Pass,
     ) -> retention::RetentionPlan {
         let offsets = self.local.offsets.view();
-        let active = state.segments.active().base_offset;
+        let active = state.segments().active().base_offset;
         let facts = state
-            .segments
+            .segments()
             .with_ends(offsets.log_end)
             .map(|(s, next_offset)| SegmentFacts {
                 next_offset,
@@ -206,7 +213,7 @@ impl LogRetention {
         let facts: Vec<_> = facts.collect();
         let mut log = LogFacts {
             // Unless the segments are tiered, their deletion would make a hidden start final.
-            log_start: match state.config.tiers_before_deletion() {
+            log_start: match state.config().tiers_before_deletion() {
                 true => offsets.log_start,
                 false => self.start.stored_offset(),
             },
@@ -214,7 +221,7 @@ impl LogRetention {
             highest_offset_in_remote_storage,
             grace: *self.grace.lock(),
         };
-        let mut config = state.config.clone();
+        let mut config = state.config().clone();
         // K-4: the chain may have records whose tombstones this log lacks. Only the whole log can replace it.
         let tiered_end =
             highest_offset_in_remote_storage.map_or(0, |offset| offset.saturating_add(1));
@@ -243,37 +250,46 @@ impl LogRetention {
         let mut plan = retention::plan(facts.into_iter(), &log, &config, now_ms);
         // The writer may still be writing a rolled segment.
         let at_writer = state
-            .segments
+            .segments()
             .iter()
-            .take_while(|s| s.base_offset < state.writer_base)
+            .take_while(|s| s.base_offset < state.writer_base())
             .count();
-        if plan.delete > at_writer && at_writer + 1 < state.segments.len() {
+        if plan.delete > at_writer && at_writer + 1 < state.segments().len() {
             plan.delete = at_writer;
         }
         plan
     }
 
-    /// Advances the start offsets (L-32), then removes the first `count` segments from the log.
-    fn detach_segments(&self, state: &mut LogState, count: usize, pass: Pass) -> Vec<Segment> {
+    /// Removes the first `count` segments from the log, and advances the start offsets (L-32).
+    fn detach_segments(
+        &self,
+        state: &mut LogState,
+        count: usize,
+        tiered_end: Offset,
+        pass: Pass,
+    ) -> Result<Vec<Segment>, LogError> {
         if count == 0 {
-            return Vec::new();
+            return Ok(Vec::new());
         }
-        let first_kept = state.segments.iter().nth(count).map(|s| s.base_offset);
+        let first_kept = state.segments().iter().nth(count).map(|s| s.base_offset);
         let Some(first_kept) = first_kept else {
-            return Vec::new();
+            return Ok(Vec::new());
         };
-        if state.config.tiers_before_deletion() || pass == Pass::Forced {
+        let is_copy = state.config().tiers_before_deletion() || pass == Pass::Forced;
+        let offsets = self.local.offsets.view();
+        let limits = Removal {
+            high_watermark: offsets.high_watermark,
+            first_untiered: is_copy.then(|| tiered_end.max(offsets.log_start)),
+        };
+        let removed = state.remove_below(first_kept, &limits);
+        let removed = removed.map_err(|violation| self.local.halt(state, &violation))?;
+        if is_copy {
             self.start.raise_local_log_start(first_kept);
         } else {
             self.start.raise_log_start(state, first_kept);
         }
-        let ends = state.segments.with_ends(first_kept).take(count);
-        state
-            .deleting
-            .extend(ends.map(|(segment, end)| (segment.id(), end)));
-        let removed = state.segments.remove_first(count);
         self.local.dir().note_change();
-        removed
+        Ok(removed)
     }
 
     /// Rebuilds the snapshot at the `end` of `segments` if a power loss has destroyed it.
@@ -295,8 +311,8 @@ impl LogRetention {
     fn mark_deleted(&self, segments: &[Segment]) -> Result<(), LogError> {
         let (is_remote, delay_ms, first_kept) = {
             let state = self.local.lock_state();
-            let config = &state.config;
-            let first_kept = state.segments.first_base();
+            let config = state.config();
+            let first_kept = state.segments().first_base();
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
         if is_remote {
@@ -341,9 +357,7 @@ impl LogRetention {
             // The deletion is durable now. Until here, the log start offset had to stay in the
             // checkpoint, because a power loss could have brought the segments back.
             let mut state = self.local.lock_state();
-            state
-                .deleting
-                .retain(|(segment, _)| !is_deleted(segment.base_offset));
+            state.end_deletions(is_deleted);
             self.local.dir().note_change();
         }
         self.local.files.evict(is_deleted);

@@ -66,7 +66,7 @@ impl<'l> SegmentReader<'l> {
     ) -> Result<Option<Self>, LogError> {
         let state = local.lock_state();
         local.check_open(&state)?;
-        let Some((segment, next_base)) = state.segments.floor(at) else {
+        let Some((segment, next_base)) = state.segments().floor(at) else {
             return Ok(None);
         };
         let base = segment.base_offset;
@@ -351,7 +351,7 @@ impl<'l> SegmentReader<'l> {
     ) -> Result<u64, LogError> {
         let found = {
             let mut state = self.local.lock_state();
-            let segment = state.segments.at_mut(self.base);
+            let segment = state.segment_mut(self.base);
             segment.map_or(Found::InFile(self.in_file), |s| {
                 s.offset_index.last_where(wanted)
             })

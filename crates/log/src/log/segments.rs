@@ -61,35 +61,39 @@ impl LogSegments {
 
     /// Returns the size of all local segments, including unwritten batches.
     pub fn size_in_bytes(&self) -> u64 {
-        self.local.lock_state().segments.size()
+        self.local.lock_state().segments().size()
     }
 
     /// Returns the number of local segments, including the active one.
     pub fn count(&self) -> usize {
-        self.local.lock_state().segments.len()
+        self.local.lock_state().segments().len()
     }
 
     /// Returns `true` if the active segment has outlasted `segment.ms`, because the log has many segments.
     pub fn is_roll_deferred(&self) -> bool {
         let state = self.local.lock_state();
-        roll::is_deferred(state.segments.active(), state.segments.len(), &state.config)
+        roll::is_deferred(
+            state.segments().active(),
+            state.segments().len(),
+            state.config(),
+        )
     }
 
     /// Returns the base offset of the active segment. All earlier segments are sealed.
     pub fn active_base_offset(&self) -> Offset {
-        self.local.lock_state().segments.active().base_offset
+        self.local.lock_state().segments().active().base_offset
     }
 
     /// Returns true if the files of all segments but the active one are complete.
     pub fn is_sealed_to_active(&self) -> bool {
         let state = self.local.lock_state();
-        state.writer_base == state.segments.active().base_offset
+        state.writer_base() == state.segments().active().base_offset
     }
 
     /// Describes all segments, oldest first. The last one is the active segment.
     pub fn statuses(&self) -> Vec<SegmentStatus> {
         let state = self.local.lock_state();
-        let segments = state.segments.with_ends(self.local.offsets.log_end());
+        let segments = state.segments().with_ends(self.local.offsets.log_end());
         segments
             .map(|(segment, next_offset)| SegmentStatus {
                 next_offset,
@@ -114,7 +118,7 @@ impl LogSegments {
         let has_records = offset < self.local.offsets.log_end();
         let mut oldest_ms = i64::MAX;
         let mut newest_ms = i64::MIN;
-        for segment in state.segments.from(offset) {
+        for segment in state.segments().from(offset) {
             if has_records && segment.size > 0 {
                 suffix.bytes += segment.size;
                 suffix.segments += 1;

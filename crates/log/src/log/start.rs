@@ -86,8 +86,8 @@ impl LogStart {
         let state = self.local.lock_state();
         self.local.check_open(&state)?;
         if (0..self.stored_offset()).contains(&offset) {
-            match state.config.remote {
-                true => self.start_tiered_at(offset, &state.config),
+            match state.config().remote {
+                true => self.start_tiered_at(offset, state.config()),
                 false => self.hidden_start.set(Some(offset)),
             }
         }
@@ -130,12 +130,12 @@ impl LogStart {
     /// on disk.
     pub(crate) fn checkpoint_entry(&self, state: &LogState) -> Option<Offset> {
         let log_start = self.local.offsets.log_start();
-        let is_needed = if state.config.remote {
+        let is_needed = if state.config().remote {
             // L-26: the next start would trust a guess, and retention would then delete the tiered
             // records below it.
             self.is_known()
         } else {
-            !state.deleting.is_empty() || log_start > state.segments.first_base()
+            !state.deleting().is_empty() || log_start > state.segments().first_base()
         };
         self.hidden_start.get().or(is_needed.then_some(log_start))
     }
@@ -162,7 +162,7 @@ impl LogStart {
         if self.hidden_start.raise(offset, log_start) || offset > log_start {
             self.local.offsets.advance_log_start(offset.max(log_start));
             self.local.dir().note_change();
-            if state.epochs.history.truncate_from_start(offset) {
+            if state.epochs_mut().history.truncate_from_start(offset) {
                 self.local.push_epochs(state);
             }
         }

@@ -45,7 +45,10 @@ impl Fixture {
         let offset = self.append();
         self.appender.roll(0).unwrap();
         self.writer().write_turn(&mut Vec::new());
-        self.local.offsets.committed(offset + 1, offset + 1);
+        self.local
+            .offsets
+            .committed(offset + 1, offset + 1)
+            .unwrap();
     }
 
     fn has_file(&self, kind: SegmentFile, base: Offset) -> bool {

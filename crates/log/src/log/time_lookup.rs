@@ -81,10 +81,10 @@ impl TimeLookup {
     /// one.
     pub fn max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
         loop {
-            let swaps = self.local.lock_state().cleaning.swaps;
+            let swaps = self.local.lock_state().cleaning().swaps;
             let found = self.find_max_timestamp_record();
             // Retry if the cleaner replaced segments during the search.
-            if self.local.lock_state().cleaning.swaps == swaps {
+            if self.local.lock_state().cleaning().swaps == swaps {
                 return found;
             }
         }
@@ -93,7 +93,7 @@ impl TimeLookup {
     fn candidate(&self, timestamp: i64, from: Offset) -> Result<Option<Candidate>, LogError> {
         let state = self.local.lock_state();
         self.local.check_open(&state)?;
-        let mut segments = state.segments.with_ends(self.local.offsets.log_end());
+        let mut segments = state.segments().with_ends(self.local.offsets.log_end());
         let found = segments.find(|(s, end)| *end > from && s.max_timestamp >= timestamp);
         Ok(found.map(|(segment, end)| Candidate {
             id: segment.id(),
@@ -177,7 +177,7 @@ impl TimeLookup {
         {
             let state = self.local.lock_state();
             self.local.check_open(&state)?;
-            for (segment, end) in state.segments.with_ends(self.local.offsets.log_end()) {
+            for (segment, end) in state.segments().with_ends(self.local.offsets.log_end()) {
                 let greatest = MaxTimestamp {
                     timestamp: segment.max_timestamp,
                     offset: segment.offset_of_max_timestamp,

@@ -19,7 +19,7 @@ use strandline_types::Offset;
 use crate::error::LogError;
 use crate::folder_names::marked_name;
 use crate::loader::{self, LoadRequest};
-use crate::local_log::{LocalLog, LogState, ProducerHistory, Status};
+use crate::local_log::{Loaded, LocalLog, LogState, Status};
 use crate::log::flusher::LogFlusher;
 use crate::log::start::LogStart;
 use crate::log_parts::LogParts;
@@ -86,18 +86,18 @@ impl LogTruncator {
                 return Err(offsets.out_of_range(offset));
             }
             self.local.wait_until(&mut state, |s| {
-                let is_idle = s.queue.is_done();
-                s.status != Status::Open || s.queue.is_waiting_for_space || is_idle
+                let is_idle = s.queue().is_done();
+                s.status() != Status::Open || s.queue().is_waiting_for_space || is_idle
             })?;
             self.local.check_open(&state)?;
-            if state.queue.is_waiting_for_space || has_no_room {
+            if state.queue().is_waiting_for_space || has_no_room {
                 return Err(LogError::DiskFull(Arc::clone(&self.local.dir().path)));
             }
-            state.status = Status::Truncating;
+            state.set_status(Status::Truncating);
             // Wait for cleaner rounds and flushes that still use the files. A round stops as soon
             // as it sees the new status.
-            if let Err(fault) = self.local.wait_until(&mut state, |s| s.folder_users == 0) {
-                state.status = Status::Open;
+            if let Err(fault) = self.local.wait_until(&mut state, |s| s.folder_users() == 0) {
+                state.set_status(Status::Open);
                 return Err(fault);
             }
             self.local.use_folder_locked(&mut state)
@@ -108,15 +108,16 @@ impl LogTruncator {
         let truncated = parts.and_then(|parts| self.install_durably(parts));
         if let Err(error) = &truncated
             && !is_damaged
+            && !matches!(error, LogError::Closed)
         {
             // Do not hold the lock here: `fail` locks every log, including this one.
             self.local.dir().fail(error.clone());
         }
         let mut state = self.local.lock_state();
-        state.status = Status::Open;
+        state.set_status(Status::Open);
         self.local.wake_waiters(&state);
         self.local.renew_resume_point(&state);
-        let flush_ms = state.config.flush_ms;
+        let flush_ms = state.config().flush_ms;
         drop(state);
         // Reschedule, because flushes are skipped during a truncation.
         self.flusher.schedule_flush(flush_ms);
@@ -133,7 +134,7 @@ impl LogTruncator {
         let _folder = self.local.use_folder()?;
         let segments: Vec<_> = {
             let state = self.local.lock_state();
-            let ends = state.segments.with_ends(self.local.offsets.log_end());
+            let ends = state.segments().with_ends(self.local.offsets.log_end());
             let wanted = ends.filter(|(_, end)| *end > from);
             wanted
                 .map(|(segment, end)| segment.base_offset..end)
@@ -190,7 +191,7 @@ impl LogTruncator {
         loader::truncate_segment(&self.local.folder(), *base, *position)?;
         let (config, cleaned_to) = {
             let state = self.local.lock_state();
-            (state.config.clone(), state.cleaning.cleaned_to)
+            (state.config().clone(), state.cleaning().cleaned_to)
         };
         let parts = loader::load(LoadRequest {
             partition: self.local.partition.clone(),
@@ -250,8 +251,8 @@ impl LogTruncator {
         let mut state = self.local.lock_state();
         let has_fallen = parts.offsets.high_watermark < self.local.offsets.high_watermark()
             || parts.recovery_point < self.local.offsets.recovery_point()
-            || parts.cleaned_to < state.cleaning.cleaned_to;
-        let end = self.install(&mut state, parts);
+            || parts.cleaned_to < state.cleaning().cleaned_to;
+        let end = self.install(&mut state, parts)?;
         drop(state);
         if has_fallen {
             self.local.dir().write_checkpoints()?;
@@ -260,7 +261,7 @@ impl LogTruncator {
     }
 
     /// Replaces the in-memory state with the reloaded state. Returns the log end offset.
-    fn install(&self, state: &mut LogState, parts: LogParts) -> Offset {
+    fn install(&self, state: &mut LogState, parts: LogParts) -> Result<Offset, LogError> {
         let LogParts {
             segments,
             mut producers,
@@ -271,21 +272,22 @@ impl LogTruncator {
             ..
         } = parts;
         offsets.last_stable = producers.last_stable_offset(offsets.high_watermark);
-        state.writer_base = segments.active().base_offset;
         self.local.files.evict_all();
-        state.segments = segments;
-        state.producers = producers;
-        state.producer_history = ProducerHistory::default();
-        state.epochs.history = epochs;
-        state.cleaning.cleaned_to = cleaned_to;
-        state.unwritten_aborts.clear();
-        state.is_changed = true;
+        let loaded = Loaded {
+            segments,
+            producers,
+            epochs,
+            cleaned_to,
+        };
+        state
+            .reload(loaded, offsets.log_end)
+            .map_err(|violation| self.local.halt(state, &violation))?;
         self.local.offsets.truncated(&offsets, recovery_point);
         self.local
             .tail
             .set_written_end(offsets.written_end, &self.local.dir().tail);
         self.local.dir().note_change();
-        offsets.log_end
+        Ok(offsets.log_end)
     }
 }
 

@@ -29,7 +29,7 @@ use crate::log::index_files::{seal_files, write_indexes};
 use crate::pending_writes::{RollItem, WriteItem};
 use crate::reserve::Urgency;
 use crate::segment::SegmentFile;
-use crate::{leader_epochs, sys};
+use crate::{invariants, leader_epochs, sys};
 
 /// Maximum batches per vectored write. Each batch needs two buffers.
 const GROUP_BATCHES: usize = sys::IOV_MAX / 2;
@@ -85,7 +85,7 @@ impl LogWriter {
 
     /// Returns this log's queued bytes, excluding the write in progress.
     pub fn pending_bytes(&self) -> usize {
-        self.local.lock_state().queue.bytes
+        self.local.lock_state().queue().bytes
     }
 
     pub(crate) fn notify_written(&self, result: Result<Offset, LogError>) {
@@ -100,7 +100,7 @@ impl LogWriter {
         let state = self.local.lock_state();
         let offsets = &self.local.offsets;
         let unflushed = offsets.log_end() - offsets.recovery_point();
-        state.queue.is_short_turn() && unflushed < state.config.flush_messages
+        state.queue().is_short_turn() && unflushed < state.config().flush_messages
     }
 
     pub(crate) fn is_slow(&self) -> bool {
@@ -121,14 +121,14 @@ impl LogWriter {
     pub(crate) fn drop_pending(&self, why: &LogError) {
         let mut state = self.local.lock_state();
         let is_lost = self.local.offsets.log_end() > self.local.offsets.written_end();
-        let bytes = state.queue.clear();
+        let bytes = state.queue_mut().clear();
         self.local
             .dir()
             .backlog_bytes
             .fetch_sub(bytes, Ordering::Relaxed);
-        state.queue.is_scheduled = false;
-        if matches!(why, LogError::Closed) && state.status == Status::Open {
-            state.status = Status::Closed;
+        state.queue_mut().is_scheduled = false;
+        if matches!(why, LogError::Closed) && state.status() == Status::Open {
+            state.set_status(Status::Closed);
         }
         self.local.wake_waiters(&state);
         drop(state);
@@ -152,7 +152,9 @@ impl LogWriter {
                 io::Error::other("the writer panicked"),
             ),
         };
-        dir.fail(error);
+        if self.local.lock_state().status() != Status::Halted {
+            dir.fail(error);
+        }
         self.drop_pending(
             &dir.fault()
                 .map_or(LogError::Closed, |fault| fault.clone().into()),
@@ -168,13 +170,13 @@ impl LogWriter {
         let mut backlog = {
             let mut state = self.local.lock_state();
             dir.check_online()?;
-            state.queue.is_waiting_for_space = false;
-            if state.is_moving {
-                state.queue.is_parked = true;
+            state.queue_mut().is_waiting_for_space = false;
+            if state.is_moving() {
+                state.queue_mut().is_parked = true;
                 self.local.wake_waiters(&state);
                 return Ok(());
             }
-            let bytes = state.queue.take_turn(items, TURN_BYTES);
+            let bytes = state.queue_mut().take_turn(items, TURN_BYTES);
             Backlog { dir, bytes }
         };
         let mut done = 0;
@@ -217,8 +219,8 @@ impl LogWriter {
             // On a full disk, the remaining space is reserved for operations that free space.
             dir.check_room(|| {
                 let state = self.local.lock_state();
-                let is_awaited = state.transactions_end > Some(self.local.offsets.written_end())
-                    || state.producers.open_transactions().count > 0;
+                let is_awaited = state.transactions_end() > Some(self.local.offsets.written_end())
+                    || state.producers().open_transactions().count > 0;
                 (is_awaited || self.local.partition.topic.is_internal())
                     .then_some(Urgency::Accepted)
             })?;
@@ -240,14 +242,14 @@ impl LogWriter {
     fn retry_later(&self, dir: &DirShared, rest: impl Iterator<Item = WriteItem>) {
         {
             let mut state = self.local.lock_state();
-            if state.status != Status::Deleted {
+            if state.status() != Status::Deleted {
                 let held: Vec<_> = rest.collect();
                 let bytes = bytes_of(&held);
                 dir.backlog_bytes.fetch_add(bytes, Ordering::Relaxed);
-                state.queue.bytes += bytes;
-                state.queue.items.splice(0..0, held);
+                state.queue_mut().bytes += bytes;
+                state.queue_mut().items.splice(0..0, held);
             }
-            state.queue.is_waiting_for_space = true;
+            state.queue_mut().is_waiting_for_space = true;
             if let Some(owner) = self.local.owner.upgrade() {
                 dir.queue.retry_later(owner);
             }
@@ -259,13 +261,13 @@ impl LogWriter {
     /// Requeues the log if it has more pending items.
     fn finish(&self, dir: &DirShared) {
         let mut state = self.local.lock_state();
-        if !state.queue.items.is_empty() {
+        if !state.queue().items.is_empty() {
             if let Some(owner) = self.local.owner.upgrade() {
                 dir.queue.requeue(owner);
             }
             return;
         }
-        state.queue.is_scheduled = false;
+        state.queue_mut().is_scheduled = false;
         self.local.wake_waiters(&state);
     }
 
@@ -286,7 +288,7 @@ impl LogWriter {
                 Ok(())
             }
             WriteItem::Aborted(aborted) => {
-                let base = self.local.lock_state().writer_base;
+                let base = self.local.lock_state().writer_base();
                 let file = self
                     .local
                     .files
@@ -300,17 +302,17 @@ impl LogWriter {
                 sys::write_all_at(&file, &aborted.encode(), end)
                     .map_err(|e| LogError::io("write", path(), e))?;
                 let mut state = self.local.lock_state();
-                if let Some(segment) = state.segments.at_mut(base) {
+                if let Some(segment) = state.segment_mut(base) {
                     segment.has_unflushed_aborts = true;
                 }
-                state.unwritten_aborts.retain(|a| a != &**aborted);
+                state.note_abort_written(aborted);
                 Ok(())
             }
         }
     }
 
     fn write_arrival(&self, base: Offset) -> Option<()> {
-        let modified_ms = self.local.lock_state().segments.at_mut(base)?.modified_ms;
+        let modified_ms = self.local.lock_state().segment_mut(base)?.modified_ms;
         let path = SegmentFile::Log.path(&self.local.folder(), base);
         let file = sys::open(&path, false).ok()?;
         file.set_modified(UNIX_EPOCH + millis_or_zero(modified_ms))
@@ -319,11 +321,11 @@ impl LogWriter {
 
     fn target(&self) -> Option<Target> {
         let mut state = self.local.lock_state();
-        let segment_bytes = state.config.segment_bytes;
-        let base = state.writer_base;
-        let flush_messages = state.config.flush_messages;
-        let flush_ms = state.config.flush_ms;
-        let segment = state.segments.at_mut(base)?;
+        let segment_bytes = state.config().segment_bytes;
+        let base = state.writer_base();
+        let flush_messages = state.config().flush_messages;
+        let flush_ms = state.config().flush_ms;
+        let segment = state.segment_mut(base)?;
         let age_ms = segment.modified_ms.saturating_sub(segment.first_append_ms);
         let age_ms = u64::try_from(age_ms).unwrap_or(0);
         Some(Target {
@@ -435,7 +437,7 @@ impl LogWriter {
             self.local.files.flush_entries()?;
         }
         if target.has_unflushed_aborts
-            && let Some(segment) = self.local.lock_state().segments.at_mut(target.base)
+            && let Some(segment) = self.local.lock_state().segment_mut(target.base)
         {
             segment.has_unflushed_aborts = false;
         }
@@ -453,16 +455,18 @@ impl LogWriter {
     ) -> Result<(), LogError> {
         let mut state = self.local.lock_state();
         let all_before_flushed = self.local.offsets.recovery_point() >= target.base;
-        let is_deleted = state.status == Status::Deleted;
+        let is_deleted = state.status() == Status::Deleted;
         let mut is_full = false;
-        if let Some(segment) = state.segments.at_mut(target.base) {
+        if let Some(segment) = state.segment_mut(target.base) {
             segment.written_size += size;
             segment.preallocated_to = target.preallocated_to;
             is_full = segment.offset_index.buffered() >= INDEX_BUFFER
                 || segment.time_index.buffered() >= INDEX_BUFFER;
         }
         let offsets = &self.local.offsets;
-        if offsets.written(end) {
+        if let Err(violation) = invariants::check_written(end, offsets.log_end()) {
+            self.local.halt(&mut state, &violation);
+        } else if offsets.written(end) {
             self.local.tail.set_written_end(end, &dir.tail);
         }
         if is_flushed && all_before_flushed {
@@ -487,10 +491,10 @@ impl LogWriter {
     fn roll_files(&self, dir: &DirShared, roll: &RollItem) -> Result<(), LogError> {
         let sealed = {
             let state = self.local.lock_state();
-            if state.status == Status::Deleted {
+            if state.status() == Status::Deleted {
                 return Ok(());
             }
-            state.writer_base
+            state.writer_base()
         };
         self.list_before_roll()?;
         seal_files(&self.local, sealed)?;
@@ -499,9 +503,11 @@ impl LogWriter {
         self.local.files.open(roll.base, SegmentFile::Log, true)?;
         self.local.files.entries().file_created();
         let mut state = self.local.lock_state();
-        state.writer_base = roll.base;
+        state
+            .roll_writer(roll.base)
+            .map_err(|violation| self.local.halt(&mut state, &violation))?;
         self.local.wake_waiters(&state);
-        let sealed_bytes = state.segments.at_mut(sealed).map_or(0, |old| old.size);
+        let sealed_bytes = state.segment_mut(sealed).map_or(0, |old| old.size);
         drop(state);
         // The flush changes the sealed file, which can void the resume point in it.
         self.local.note_written(dir, sealed_bytes);
@@ -519,7 +525,7 @@ impl LogWriter {
     /// recovery cannot tell lost records from compacted ones (L-20). Blocks only if the roll precedes
     /// the periodic checkpoint. A tiered log is never compacted, so it does not wait.
     fn list_before_roll(&self) -> Result<(), LogError> {
-        if !self.is_unlisted.load(Ordering::Acquire) || self.local.lock_state().config.remote {
+        if !self.is_unlisted.load(Ordering::Acquire) || self.local.lock_state().config().remote {
             return Ok(());
         }
         self.local.dir().write_recovery_checkpoint()

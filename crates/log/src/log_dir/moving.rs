@@ -161,14 +161,14 @@ impl LogMove {
             Err(LogError::Closed) if state.is_truncating() => return Ok(None),
             checked => checked?,
         }
-        if state.cleaning.is_swapping {
+        if state.cleaning().is_swapping {
             return Ok(None);
         }
-        let segments = state.segments.iter();
+        let segments = state.segments().iter();
         let segments =
             segments.map(|segment| (segment.base_offset, (segment.id(), segment.written_size)));
         let segments: HashMap<_, _> = segments.collect();
-        let writer_base = state.writer_base;
+        let writer_base = state.writer_base();
         drop(state);
         let mut files = Vec::new();
         for name in loader::names(&self.log.folder())? {

@@ -58,14 +58,14 @@ pub(super) fn relocate(
 fn pause(log: &LocalLog) -> Result<Pause<'_>, LogError> {
     let mut state = log.lock_state();
     log.check_open(&state)?;
-    state.is_moving = true;
+    state.users_mut().is_moving = true;
     let is_idle = log.wait_until(&mut state, |s| {
-        s.folder_users == 0 && (s.queue.is_parked || !s.queue.is_scheduled)
+        s.folder_users() == 0 && (s.queue().is_parked || !s.queue().is_scheduled)
     });
     if is_idle.is_ok() {
         // A log that counts as scheduled does not enter the writer's queue again.
-        state.queue.is_scheduled = true;
-        state.queue.is_parked = true;
+        state.queue_mut().is_scheduled = true;
+        state.queue_mut().is_parked = true;
     }
     drop(state);
     let pause = Pause { log };
@@ -116,7 +116,7 @@ fn rename_folders(
         .and_then(|()| rename(&moved, &deleted))
         .and_then(|()| flush(source))
         .inspect_err(fail)?;
-    let delay_ms = log.local.lock_state().config.file_delete_delay_ms;
+    let delay_ms = log.local.lock_state().config().file_delete_delay_ms;
     source.janitor.add(Task::RemoveFolder(deleted), delay_ms);
     Ok(())
 }
@@ -130,10 +130,10 @@ fn switch(log: &Arc<Log>, source: &DirShared, target: &Arc<DirShared>) -> Result
 
     let folder: Arc<Path> = target.path.join(log.local.partition.to_string()).into();
     log.local.files.switch_to(Arc::clone(target), folder);
-    let pending = state.queue.bytes;
+    let pending = state.queue().bytes;
     source.backlog_bytes.fetch_sub(pending, Ordering::Relaxed);
     target.backlog_bytes.fetch_add(pending, Ordering::Relaxed);
-    state.is_changed = true;
+    state.mark_changed();
     old.remove(&log.local.partition);
     new.insert(log.local.partition.clone(), log.clone());
     source.mark_checkpoints_stale();
@@ -150,14 +150,14 @@ impl Drop for Pause<'_> {
     fn drop(&mut self) {
         let log = self.log;
         let mut state = log.lock_state();
-        state.is_moving = false;
+        state.users_mut().is_moving = false;
         log.renew_resume_point(&state);
-        if std::mem::take(&mut state.queue.is_parked) {
+        if std::mem::take(&mut state.queue_mut().is_parked) {
             let owner = log
                 .owner
                 .upgrade()
-                .filter(|_| !state.queue.items.is_empty());
-            state.queue.is_scheduled = owner.is_some();
+                .filter(|_| !state.queue().items.is_empty());
+            state.queue_mut().is_scheduled = owner.is_some();
             if let Some(owner) = owner {
                 log.dir().queue.push(owner);
             }

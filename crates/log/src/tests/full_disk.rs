@@ -145,7 +145,7 @@ fn aborted_transaction_is_indexed_once_after_a_partial_write() {
     log.appender()
         .append_as_leader(marker_batch(7, 0, true, 0), 0, 0)
         .unwrap();
-    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue().is_waiting_for_space);
     drop(full);
     written(&log, 2);
     let index = SegmentFile::TransactionIndex.path(&log.folder(), 0);
@@ -159,11 +159,11 @@ fn roll_waits_for_space() {
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue().is_waiting_for_space);
     assert!(!dir.is_offline());
-    assert_eq!(log.local.lock_state().writer_base, 0);
+    assert_eq!(log.local.lock_state().writer_base(), 0);
     drop(full);
-    until(|| log.local.lock_state().writer_base == 1 && log.recovery_point() == 1);
+    until(|| log.local.lock_state().writer_base() == 1 && log.recovery_point() == 1);
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn log_that_waits_for_space_can_be_deleted() {
     let other = create(&dir, 1, LogConfig::default());
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue().is_waiting_for_space);
     log.lifecycle().delete().unwrap();
     drop(full);
     until(|| !dir.poll_disk_full());
@@ -191,10 +191,10 @@ fn retention_removes_written_segments_while_batches_wait_for_space() {
     written(&log, 1);
     log.set_high_watermark(1);
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().writer_base == 1);
+    until(|| log.local.lock_state().writer_base() == 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue().is_waiting_for_space);
     let outcome = log.retention().apply(0, None).unwrap();
     assert_eq!((outcome.deleted_segments, outcome.log_start_offset), (1, 1));
     drop(full);
@@ -213,7 +213,7 @@ fn full_disk_removes_tiered_segments_and_deleted_files_at_once() {
         written(&log, end);
         log.set_high_watermark(end);
         log.appender().roll(0).unwrap();
-        until(|| log.local.lock_state().writer_base == end);
+        until(|| log.local.lock_state().writer_base() == end);
     }
     let retain = || {
         let outcome = log.retention().apply_to_sealed(0, Some(0)).unwrap();
@@ -252,7 +252,7 @@ fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
             end += 1;
         }
         until(|| {
-            log.local.lock_state().queue.is_waiting_for_space || log.written_end_offset() == end
+            log.local.lock_state().queue().is_waiting_for_space || log.written_end_offset() == end
         });
         drop(full);
         written(&log, end);
@@ -291,7 +291,7 @@ fn compaction_waits_for_space() {
     }
     log.set_high_watermark(2);
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().writer_base == 2);
+    until(|| log.local.lock_state().writer_base() == 2);
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let clean = |now_ms| cleaner.clean_dirtiest(std::slice::from_ref(&log), now_ms);
     let full = FullDisk::below(&folder.path().join("reserved-space"), 0);
@@ -309,7 +309,7 @@ fn shutdown_on_a_full_disk_completes_and_keeps_acknowledged_records() {
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.local.lock_state().queue.is_waiting_for_space);
+    until(|| log.local.lock_state().queue().is_waiting_for_space);
     assert!(dir.close().unwrap_err().is_disk_full());
     drop((log, dir));
     drop(full);

@@ -94,9 +94,9 @@ fn roll_and_its_flush_wait_for_a_handle() {
     log.appender().roll(0).unwrap();
     sleep(LONG_ENOUGH);
     assert!(!dir.is_offline());
-    assert_eq!(log.local.lock_state().writer_base, 0);
+    assert_eq!(log.local.lock_state().writer_base(), 0);
     drop(none);
-    until(|| log.local.lock_state().writer_base == 1 && log.recovery_point() == 1);
+    until(|| log.local.lock_state().writer_base() == 1 && log.recovery_point() == 1);
 }
 
 // L-27

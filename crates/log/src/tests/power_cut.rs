@@ -292,7 +292,7 @@ impl Workload {
             let somewhere = start + self.rng.below(room + 1) as Offset;
             let bases: Vec<Offset> = {
                 let state = log.local.lock_state();
-                let bases = state.segments.iter().map(|s| s.base_offset);
+                let bases = state.segments().iter().map(|s| s.base_offset);
                 bases.filter(|base| *base <= stable).collect()
             };
             let target = match self.rng.below(2) {

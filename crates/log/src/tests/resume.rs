@@ -84,7 +84,9 @@ impl Broker {
     fn settle(&self) {
         for log in &self.logs {
             let mut state = log.local.lock_state();
-            let done = log.local.wait_until(&mut state, |now| now.queue.is_done());
+            let done = log
+                .local
+                .wait_until(&mut state, |now| now.queue().is_done());
             done.unwrap();
         }
     }
@@ -351,7 +353,7 @@ fn a_point_waits_until_its_batches_are_written() {
     };
     let append_unwritten = || {
         // A log that counts as scheduled does not enter the writer's queue.
-        log.local.lock_state().queue.is_scheduled = true;
+        log.local.lock_state().queue_mut().is_scheduled = true;
         let batch = BatchSpec::default().build();
         log.appender().append_as_leader(batch, 0, 0).unwrap();
     };
@@ -432,7 +434,7 @@ fn a_kill_during_the_stop_keeps_the_point_of_a_preallocated_log() {
     file.set_modified(std::time::UNIX_EPOCH).unwrap();
     broker.save(MIN_GAIN);
     let log = &broker.logs[0];
-    log.local.lock_state().segments.active_mut().preallocated_to = 1 << 21;
+    log.local.lock_state().active_mut().preallocated_to = 1 << 21;
     log.lifecycle().close_files().unwrap();
     assert!(broker.restart().1 < 20 * BATCH_BYTES);
 }

@@ -25,6 +25,9 @@ impl ReplicaLog for Log {
         self.0 = epoch + 1;
     }
     fn forget_empty_epochs(&mut self) {}
+    fn halt(&mut self, _violation: Violation) {
+        self.0 = LeaderEpoch::MAX;
+    }
 }
 
 #[derive(Clone, Default)]
@@ -156,4 +159,14 @@ fn a_follower_trusts_only_what_its_current_leader_has_confirmed() {
         None,
         "a follower's manifest may be stale"
     );
+}
+
+#[test]
+fn a_change_of_role_that_breaks_an_invariant_halts_the_log() {
+    let (mut replica, mut log) = busy_leader();
+    assert!(replica.assign(led_by(Some(ME), 3), &mut log, 0).is_none());
+    assert_eq!(log.0, 3);
+    replica.chain().set_write_epoch(Some(2));
+    assert!(replica.assign(led_by(Some(ME), 3), &mut log, 0).is_none());
+    assert_eq!(log.0, LeaderEpoch::MAX);
 }

@@ -15,7 +15,7 @@ const MAX_EXPIRY_WAIT_MS: i64 = 30_000;
 pub struct Progress {
     /// Where the tiered records end in the local log.
     pub tiered_to: Option<Position>,
-    /// The stable offsets in the newest cut of the recovery catalogue.
+    /// The stable offsets in the newest cut.
     pub in_cut: Range<Offset>,
     /// A disk or a cut waits for the upload of the records below this offset.
     pub demanded_end: Offset,

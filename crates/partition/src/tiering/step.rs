@@ -78,7 +78,7 @@ pub enum Obstacle {
     RateLimit,
     /// The first record is not committed, or its transaction is open.
     NotStable,
-    /// The newest cut of the recovery catalogue lacks the records, or needs deleted ones.
+    /// The newest cut lacks the records, or needs deleted ones.
     NextCut,
 }
 

@@ -22,8 +22,8 @@ pub enum Kind {
     Hiding,
     /// The replacement of a follower's log. Leaders do not run it.
     Restart,
-    /// The export to the recovery catalogue. The cuts start it, so it has no lane.
-    Export,
+    /// The partition's part of a cut. The cut coordinator starts it, so it has no lane.
+    Cut,
     /// The repair of a damaged file or object. Followers run it too.
     Repair,
     /// The check of one object in the bucket.
@@ -43,7 +43,7 @@ impl Kind {
         Self::Table,
         Self::Hiding,
         Self::Restart,
-        Self::Export,
+        Self::Cut,
         Self::Repair,
         Self::Scrub,
         Self::Copy,
@@ -59,7 +59,7 @@ impl Kind {
             Self::Table => "table",
             Self::Hiding => "hiding",
             Self::Restart => "restart",
-            Self::Export => "export",
+            Self::Cut => "export",
             Self::Repair => "repair",
             Self::Scrub => "scrub",
             Self::Copy => "copy",
@@ -78,9 +78,7 @@ impl Kind {
     pub(super) fn backoff_ms(self, attempts: u32, is_permanent: bool, random: u32) -> i64 {
         let (first_ms, max_ms) = match self {
             Self::Index if is_permanent => (1000, 600_000),
-            Self::Tiering | Self::Listing | Self::Hiding | Self::Export | Self::Index => {
-                (500, 30_000)
-            }
+            Self::Tiering | Self::Listing | Self::Hiding | Self::Cut | Self::Index => (500, 30_000),
             // Each attempt downloads the whole chain.
             Self::Compaction if is_permanent => (1000, 3_600_000),
             Self::Compaction => (1000, 60_000),

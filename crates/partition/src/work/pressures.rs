@@ -13,7 +13,7 @@ pub struct Pressures {
     pub may_upload: bool,
     /// The state of the object store.
     pub store: Store,
-    /// The monotonic time until which the next cut of the recovery catalogue is expected, if any.
+    /// The monotonic time until which the next cut is expected, if any.
     pub next_cut_by_ms: Option<i64>,
 }
 

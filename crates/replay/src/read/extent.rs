@@ -3,7 +3,7 @@
 //! The chain serves every offset that it has. A piece could have a value whose tombstone compaction
 //! has already removed from the chain.
 
-use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, Piece};
+use strandline_cut::{ChainRange, Content, CutLog, Layout, Piece};
 use strandline_types::Offset;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,12 +19,12 @@ pub(super) struct Extent {
 }
 
 /// Returns `false` if the pieces hold the whole log.
-pub(super) fn needs_chain(log: &ExportedLog) -> bool {
+pub(super) fn needs_chain(log: &CutLog) -> bool {
     log.content != Content::Compacted || log.tiered_end > 0
 }
 
 impl Extent {
-    pub(super) fn of(log: &ExportedLog, chain: ChainRange) -> Self {
+    pub(super) fn of(log: &CutLog, chain: ChainRange) -> Self {
         let layout = Layout::of(log, chain, |_| false);
         // Unlike a restore, a replay does not skip missing records.
         let log_start_offset = log.log_start_offset.max(chain.log_start_offset);

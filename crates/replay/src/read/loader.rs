@@ -6,8 +6,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use strandline_cut::{ChainRange, CutLog, Piece};
 use strandline_log::LeaderEpochs;
-use strandline_recovery::{ChainRange, ExportedLog, Piece};
 use strandline_tiering::{
     Leadership, ManifestView, RemotePartition, RemotePartitionId, RemoteTier,
 };
@@ -19,7 +19,7 @@ use crate::read::outline::Outline;
 use crate::read::pieces::{Key, Pieces, key};
 use crate::read::tail::Tail;
 use crate::read::view::View;
-use crate::source::snapshot::Exported;
+use crate::source::snapshot::SavedPartition;
 
 const PARALLEL_PIECES: usize = 16;
 
@@ -46,10 +46,10 @@ impl Loader {
     /// Without `must_refresh`, the known manifest is used if the pieces continue it.
     pub(super) async fn load(
         &mut self,
-        exported: Exported<'_>,
+        saved: SavedPartition<'_>,
         must_refresh: bool,
     ) -> Result<View, ReadError> {
-        self.open_chain(exported.log, must_refresh).await?;
+        self.open_chain(saved.log, must_refresh).await?;
         let manifest = self.chain.as_ref().map(|chain| chain.view());
         if manifest
             .as_ref()
@@ -57,7 +57,7 @@ impl Loader {
         {
             return Err(ReadError::Deleted);
         }
-        let extent = extent(exported.log, manifest.as_ref());
+        let extent = extent(saved.log, manifest.as_ref());
         let open = self.open_transactions(extent.tail_start).await?;
         self.read_outlines(&extent.pieces).await?;
         let outlines = extent
@@ -77,19 +77,19 @@ impl Loader {
                 .filter(|start| Some(start.0) > last_tiered),
         );
         Ok(View {
-            source_end: exported.log.end_offset.max(extent.end_offset),
+            source_end: saved.log.end_offset.max(extent.end_offset),
             extent,
             tail,
             chain: self.chain.clone(),
             pieces: Arc::clone(&self.pieces),
             epochs: LeaderEpochs::new(epochs),
-            leader_epoch: exported.leader_epoch,
-            hidden_end: exported.hidden_end,
+            leader_epoch: saved.leader_epoch,
+            hidden_end: saved.hidden_end,
             manifest: manifest.map_or(0, |manifest| manifest.manifest().number),
         })
     }
 
-    async fn open_chain(&mut self, log: &ExportedLog, must_refresh: bool) -> Result<(), ReadError> {
+    async fn open_chain(&mut self, log: &CutLog, must_refresh: bool) -> Result<(), ReadError> {
         match &self.chain {
             _ if !needs_chain(log) => self.chain = None,
             Some(chain) => {
@@ -141,7 +141,7 @@ impl Loader {
     }
 }
 
-fn extent(log: &ExportedLog, manifest: Option<&ManifestView>) -> Extent {
+fn extent(log: &CutLog, manifest: Option<&ManifestView>) -> Extent {
     Extent::of(
         log,
         manifest

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use strandline_cut::CutError;
 use strandline_hosting::OffsetLookup;
 use strandline_records::{
     Batch, MAX_LOOKUP_BYTES, RecordPosition, first_record_at_or_after, max_timestamp_record,
 };
-use strandline_recovery::RecoveryError;
 use strandline_tiering::TimestampedOffset;
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Offset};
 
@@ -135,7 +135,7 @@ async fn search(
     });
     found
         .await
-        .ok_or_else(|| Arc::new(RecoveryError::Cancelled).into())
+        .ok_or_else(|| Arc::new(CutError::Cancelled).into())
 }
 
 fn require_whole(view: &View) -> Result<(), ReadError> {

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use strandline_cut::Piece;
 use strandline_records::{Batch, BatchHeader, EndTransactionMarker};
-use strandline_recovery::Piece;
 use strandline_types::{LeaderEpoch, Offset, ProducerId};
 
 use crate::error::ReadError;

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strandline_cut::CutLog;
 use strandline_env::Background;
 use strandline_hosting::{OffsetLookup, PartitionError};
-use strandline_recovery::ExportedLog;
 use strandline_tiering::RemotePartitionId;
 use strandline_types::{
     IsolationLevel, LeaderEpoch, ListOffsetsTimestamp, Offset, TopicId, TopicPartition,
@@ -61,7 +61,7 @@ struct Loaded {
     at: Instant,
     /// The manifest was the newest one at this time, or later.
     refreshed: Instant,
-    log: ExportedLog,
+    log: CutLog,
     /// The newest cut that is known to have this `log`.
     cut: u64,
 }
@@ -208,7 +208,7 @@ impl ReplayedPartition {
     fn next_step(&self, offset: Offset) -> Step {
         let snapshot = self.follower.snapshot();
         let clock = &self.follower.clock;
-        let Some(exported) = snapshot.partition(self.topic_id, self.id.partition) else {
+        let Some(saved) = snapshot.partition(self.topic_id, self.id.partition) else {
             return Step::Use(Err(PartitionError::Unknown));
         };
         let mut loaded = self.loaded.lock();
@@ -217,12 +217,12 @@ impl ReplayedPartition {
         };
         let is_new = clock.since(loaded.at) < MIN_USE;
         let view = match &loaded.view {
-            Ok(view) if view.leader_epoch == exported.leader_epoch => view,
+            Ok(view) if view.leader_epoch == saved.leader_epoch => view,
             Err(error) if is_new => return Step::Use(Err(*error)),
             _ => return Step::Load { must_refresh: true },
         };
         if loaded.cut != snapshot.cut.number
-            && (&loaded.log, view.hidden_end) == (exported.log, exported.hidden_end)
+            && (&loaded.log, view.hidden_end) == (saved.log, saved.hidden_end)
         {
             loaded.cut = snapshot.cut.number;
         }
@@ -254,10 +254,10 @@ impl ReplayedPartition {
         let mut attempt = 1;
         loop {
             let snapshot = self.follower.snapshot();
-            let exported = snapshot
+            let saved = snapshot
                 .partition(self.topic_id, self.id.partition)
                 .ok_or(PartitionError::Unknown)?;
-            let result = loader.load(exported, must_refresh).await;
+            let result = loader.load(saved, must_refresh).await;
             if attempt < ATTEMPTS && result.as_ref().is_err_and(ReadError::may_be_outdated) {
                 attempt += 1;
                 must_refresh = true;
@@ -282,7 +282,7 @@ impl ReplayedPartition {
                 view: view.clone(),
                 at,
                 refreshed,
-                log: exported.log.clone(),
+                log: saved.log.clone(),
                 cut: snapshot.cut.number,
             });
             return view;

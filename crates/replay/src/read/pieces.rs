@@ -10,9 +10,9 @@ use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture, Shared};
 use parking_lot::Mutex;
+use strandline_cut::{CutError, CutStore, ObjectId, Piece};
 use strandline_env::Background;
 use strandline_records::{Batch, BatchHeader};
-use strandline_recovery::{Catalogue, ObjectId, Piece, RecoveryError};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::error::ReadError;
@@ -25,11 +25,11 @@ const ENTRY_BYTES: u64 = 512;
 
 /// The object, the position and the size.
 pub(super) type Key = (ObjectId, u64, u64);
-type Download = Shared<BoxFuture<'static, Result<Bytes, Arc<RecoveryError>>>>;
+type Download = Shared<BoxFuture<'static, Result<Bytes, Arc<CutError>>>>;
 
 #[derive(Debug)]
 pub(crate) struct Pieces {
-    catalogue: Catalogue,
+    cut_store: CutStore,
     pub(super) background: Background,
     downloads: Semaphore,
     cache: Mutex<Cache>,
@@ -47,10 +47,10 @@ struct Cache {
 }
 
 impl Pieces {
-    pub(crate) fn new(catalogue: Catalogue, background: Background, cache_bytes: u64) -> Self {
+    pub(crate) fn new(cut_store: CutStore, background: Background, cache_bytes: u64) -> Self {
         let max_bytes = cache_bytes.max(DOWNLOAD_BYTES.into());
         Self {
-            catalogue,
+            cut_store,
             background,
             downloads: Semaphore::new(DOWNLOAD_BYTES as usize),
             cache: Mutex::new(Cache {
@@ -63,7 +63,7 @@ impl Pieces {
     /// Reads a whole piece, and caches its slices.
     pub(super) async fn outline(&self, piece: &Piece) -> Result<Outline, ReadError> {
         let _memory = self.reserve(piece).await;
-        let batches = self.catalogue.get_piece(piece).await.map_err(Arc::new)?;
+        let batches = self.cut_store.get_piece(piece).await.map_err(Arc::new)?;
         let outline = Outline::of(piece, &batches)?;
         let mut rest = &batches[..];
         for slice in &outline.slices {
@@ -102,12 +102,12 @@ impl Pieces {
         let own = Arc::clone(self);
         let task = self.background.spawn("read a piece", async move {
             let _memory = own.reserve(&piece).await;
-            Ok(joined(&own.catalogue.get_piece(&piece).await?))
+            Ok(joined(&own.cut_store.get_piece(&piece).await?))
         });
         let result = task.join().map(|outcome| {
             outcome
                 .and_then(Result::ok)
-                .unwrap_or_else(|| Err(Arc::new(RecoveryError::Cancelled)))
+                .unwrap_or_else(|| Err(Arc::new(CutError::Cancelled)))
         });
         result.boxed().shared()
     }

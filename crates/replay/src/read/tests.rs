@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use proptest::prelude::{prop, proptest};
+use strandline_cut::{ChainRange, Content, CutLog, ObjectId, Piece};
 use strandline_records::{Batch, BatchBuilder, Compression, EndTransactionMarker};
-use strandline_recovery::{ChainRange, Content, ExportedLog, ObjectId, Piece};
 use strandline_types::{Offset, ProducerId, TimestampType};
 
 use crate::read::extent::Extent;
@@ -100,13 +100,13 @@ fn slices_cover_the_gaps_of_a_compacted_piece() {
 
 #[test]
 fn pieces_count_only_if_they_continue_the_chain() {
-    let log = ExportedLog {
+    let log = CutLog {
         content: Content::Untiered,
         tiered_end: 10,
         end_offset: 30,
         last_epoch: 2,
         pieces: vec![piece(10, 20), piece(20, 30)],
-        ..ExportedLog::default()
+        ..CutLog::default()
     };
     let extent = |log_start_offset, end_offset, epoch| {
         let extent = Extent::of(

@@ -1,11 +1,11 @@
-//! Finds the source cluster in a bucket, and the topics of a cluster whose catalogue is unavailable.
+//! Finds the source cluster in a bucket, and the topics of a cluster whose cuts are unavailable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::Bucket;
-use strandline_recovery::{Catalogue, Content, Cut, ExportedLog, ExportedTopic, without_drills};
+use strandline_cut::{Content, Cut, CutLog, CutStore, CutTopic, without_drills};
 use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, cluster_ids};
 use strandline_types::{TopicId, TopicName};
 
@@ -20,7 +20,7 @@ pub(crate) async fn choose_cluster(
     known: Option<&str>,
 ) -> Result<String, ReplayError> {
     let id = wanted.or(known);
-    let mut found = match Catalogue::clusters(bucket).await.map_err(ReplayError::from) {
+    let mut found = match CutStore::clusters(bucket).await.map_err(ReplayError::from) {
         Err(error) if error.is_denied() => Vec::new(),
         found => found?,
     };
@@ -56,9 +56,9 @@ pub(crate) async fn choose_cluster(
 }
 
 /// Describes the manifest chains as a cut with the number 0, in which all partitions are stale.
-pub(super) async fn survey(catalogue: &Catalogue, tier: &RemoteTier) -> Result<Cut, ReplayError> {
+pub(super) async fn survey(cut_store: &CutStore, tier: &RemoteTier) -> Result<Cut, ReplayError> {
     let chains =
-        stream::iter(catalogue.discover().await?.partitions).map(|(topic_id, partition)| {
+        stream::iter(cut_store.discover().await?.partitions).map(|(topic_id, partition)| {
             let id = RemotePartitionId {
                 topic_id,
                 topic: topic_id.to_string(),
@@ -89,14 +89,14 @@ pub(super) async fn survey(catalogue: &Catalogue, tier: &RemoteTier) -> Result<C
             *best = written.max(*best);
         }
     }
-    let log = ExportedLog {
+    let log = CutLog {
         content: Content::OnlyTiered,
         stale_since_ms: Some(0),
-        ..ExportedLog::default()
+        ..CutLog::default()
     };
     let topics = newest.into_iter().filter_map(|(name, (_, id))| {
         let partitions = vec![log.clone(); *counts.get(&id)?];
-        Some((id, ExportedTopic { name, partitions }))
+        Some((id, CutTopic { name, partitions }))
     });
     Ok(Cut {
         topics: topics.collect(),

@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, Secret};
+use strandline_cut::{Cut, CutError, CutStore, stored_image};
 use strandline_env::Clock;
 use strandline_metadata::Image;
-use strandline_node::exported_image;
-use strandline_recovery::{Catalogue, Cut, RecoveryError};
 use strandline_tiering::RemoteTier;
 use strandline_types::{Acl, BrokerId};
 use tokio::sync::watch;
@@ -23,13 +22,13 @@ use crate::source::snapshot::Snapshot;
 
 /// The heartbeat names the newest cut, unless its writer has just died. A listing costs more.
 const LISTING_INTERVAL: Duration = Duration::from_secs(5);
-/// Without a catalogue, the pause between two surveys for each partition that they found.
+/// Without a cut, the pause between two surveys for each partition that they found.
 const SURVEY_PAUSE: Duration = Duration::from_secs(2);
 
 /// How current the broker's knowledge of its source is.
 #[derive(Debug, Clone, Copy)]
 pub struct Status {
-    /// The number of the cut that the broker serves, or 0 without a catalogue.
+    /// The number of the cut that the broker serves, or 0 without one.
     pub cut: u64,
     /// That cut was still current at this time, in ms since the Unix epoch.
     pub confirmed_ms: i64,
@@ -42,7 +41,7 @@ pub struct Status {
 #[derive(Debug)]
 pub(crate) struct Follower {
     pub(crate) tier: RemoteTier,
-    pub(crate) catalogue: Catalogue,
+    pub(crate) cut_store: CutStore,
     pub(crate) clock: Clock,
     node_id: BrokerId,
     secret: Option<Secret>,
@@ -76,7 +75,7 @@ impl Follower {
             ..Snapshot::default()
         };
         let follower = Arc::new(Self {
-            catalogue: Catalogue::new(Arc::clone(tier.bucket()), tier.cluster_id()),
+            cut_store: CutStore::new(Arc::clone(tier.bucket()), tier.cluster_id()),
             tier,
             clock,
             node_id: BrokerId(config.settings.node_id),
@@ -97,9 +96,9 @@ impl Follower {
             .into(),
         });
         let mut result = follower.poll().await;
-        if matches!(&result, Err(ReplayError::Catalogue(error)) if error.is_loss()) {
-            let mut numbers = follower.catalogue.numbers().await?;
-            while matches!(&result, Err(ReplayError::Catalogue(error)) if error.is_loss())
+        if matches!(&result, Err(ReplayError::CutStore(error)) if error.is_loss()) {
+            let mut numbers = follower.cut_store.numbers().await?;
+            while matches!(&result, Err(ReplayError::CutStore(error)) if error.is_loss())
                 && let Some(number) = numbers.pop()
             {
                 result = follower.load(number).await;
@@ -129,18 +128,22 @@ impl Follower {
     /// Publishes the newest cut, if there is a new one.
     pub(crate) async fn poll(self: &Arc<Self>) -> Result<(), ReplayError> {
         let mut due = self.due.lock().await;
-        let why = match self.poll_catalogue(&mut due).await {
-result if self.status().cut > 0 => return result,
-Ok(()) => "the cluster has not exported a recovery catalogue (strandline.recovery.interval.ms)".to_owned(),
-Err(error) if error.is_denied() => format!("the store denies access to the recovery catalogue ({error})"),
-Err(error) => return Err(error),
-};
+        let why = match self.poll_cuts(&mut due).await {
+            result if self.status().cut > 0 => return result,
+            Ok(()) => {
+                "the cluster has not taken a cut (strandline.recovery.interval.ms)".to_owned()
+            }
+            Err(error) if error.is_denied() => {
+                format!("the store denies access to the cuts ({error})")
+            }
+            Err(error) => return Err(error),
+        };
         self.survey(&mut due, why).await
     }
 
-    async fn poll_catalogue(self: &Arc<Self>, due: &mut Due) -> Result<(), ReplayError> {
+    async fn poll_cuts(self: &Arc<Self>, due: &mut Due) -> Result<(), ReplayError> {
         let beat = self
-            .catalogue
+            .cut_store
             .heartbeat()
             .await?
             .and_then(|stored| stored.0);
@@ -148,7 +151,7 @@ Err(error) => return Err(error),
         let now = self.clock.instant();
         self.status.lock().contact = now;
         if now >= due.listing || beat.is_some_and(|beat| beat.cut > known) {
-            match self.catalogue.newest_from(known).await? {
+            match self.cut_store.newest_from(known).await? {
                 Some(number) if number > known => self.load(number).await?,
                 None if known > 0 => return Err(ReplayError::CutGone(known)),
                 _ => {}
@@ -164,18 +167,18 @@ Err(error) => return Err(error),
     }
 
     async fn load(self: &Arc<Self>, number: u64) -> Result<(), ReplayError> {
-        let cut = self.catalogue.read(number).await?;
+        let cut = self.cut_store.read(number).await?;
         let old = self.snapshot();
         if cut.metadata == old.cut.metadata {
             return self.publish(cut, old.metadata.clone()).await;
         }
-        let object = self.catalogue.get(&cut.metadata).await?;
+        let object = self.cut_store.get(&cut.metadata).await?;
         let own = Arc::clone(self);
         let metadata = blocking(move || own.decode(&object)).await?;
         self.publish(cut, metadata).await
     }
 
-    /// Takes the topics from the chains, because there is no catalogue for the reason `why`.
+    /// Takes the topics from the chains, because there is no cut for the reason `why`.
     async fn survey(self: &Arc<Self>, due: &mut Due, why: String) -> Result<(), ReplayError> {
         if self.rules.is_none() {
             return Err(ReplayError::NoAcls(why));
@@ -184,7 +187,7 @@ Err(error) => return Err(error),
             tracing::warn!("serving only the tiered records, because {why}");
         }
         if due.survey < Some(self.clock.instant()) {
-            let cut = discovery::survey(&self.catalogue, &self.tier).await?;
+            let cut = discovery::survey(&self.cut_store, &self.tier).await?;
             let partitions: usize = cut
                 .topics
                 .values()
@@ -199,7 +202,7 @@ Err(error) => return Err(error),
     }
 
     fn decode(&self, object: &[u8]) -> Result<Option<Image>, ReplayError> {
-        match exported_image::decode(object, self.secret.as_ref().map(Secret::expose)) {
+        match stored_image::decode(object, self.secret.as_ref().map(Secret::expose)) {
             Ok(records) => Ok(Some(Image::empty(self.tier.cluster_id()).after(&records)?)),
             Err(_) if self.rules.is_some() => Ok(None),
             Err(error) => Err(ReplayError::NoAcls(error.to_string())),
@@ -242,5 +245,5 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, ReplayError> {
     strandline_env::spawn_blocking(work)
         .await
-        .map_err(|_| RecoveryError::Cancelled)?
+        .map_err(|_| CutError::Cancelled)?
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strandline_cut::{Content, Cut, CutLog, CutTopic};
 use strandline_metadata::{
     BrokerList, ConfigResourceType, Image, PartitionRecord, Record, TopicRecord,
 };
-use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic};
 use strandline_types::{Acl, BrokerId, LeaderEpoch, Offset, TopicId};
 
 /// Clients ignore metadata whose leader epoch is below that of their records. A chain can be ahead of
@@ -28,8 +28,8 @@ pub(crate) struct Snapshot {
 
 /// One partition in a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Exported<'a> {
-    pub(crate) log: &'a ExportedLog,
+pub(crate) struct SavedPartition<'a> {
+    pub(crate) log: &'a CutLog,
     /// A lowered retention hides the records below this offset while it can be undone.
     pub(crate) hidden_end: Offset,
     /// The leader epoch for clients, or -1.
@@ -61,12 +61,12 @@ impl Snapshot {
         next
     }
 
-    pub(crate) fn partition(&self, id: TopicId, index: i32) -> Option<Exported<'_>> {
+    pub(crate) fn partition(&self, id: TopicId, index: i32) -> Option<SavedPartition<'_>> {
         let hold = self
             .metadata
             .as_ref()
             .and_then(|image| image.undo().hold(id));
-        Some(Exported {
+        Some(SavedPartition {
             log: self.cut.log(id, index)?,
             hidden_end: hold
                 .and_then(|hold| hold.hidden.get(&index).copied())
@@ -120,7 +120,7 @@ impl Snapshot {
     }
 
     /// Returns the topics with records in the bucket, by the key under which names collide.
-    fn topics(&self) -> BTreeMap<String, (TopicId, &ExportedTopic)> {
+    fn topics(&self) -> BTreeMap<String, (TopicId, &CutTopic)> {
         let mut found = BTreeMap::new();
         for (id, topic) in &self.cut.topics {
             // A cut also has the topics in their undo window.

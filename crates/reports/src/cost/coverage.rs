@@ -1,7 +1,7 @@
 //! Says what a bill covers, and what it lacks or assumes. Rules: OC-43, OC-44.
 
 use serde::{Deserialize, Serialize};
-use strandline_node::text::units::spell_duration;
+use strandline_config::units::spell_duration;
 use strandline_types::BrokerId;
 
 use crate::cost::items::Items;

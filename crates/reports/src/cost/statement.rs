@@ -6,7 +6,7 @@ use crate::cost::coverage::Period;
 use crate::cost::items::Items;
 use crate::cost::prices::Prices;
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Returns the bill by topic.
     pub DescribeCost -> Statement, "cost";
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-use strandline_node::call::Payload;
+use strandline_calls::Payload;
 use strandline_types::{BrokerId, TopicId};
 
 use super::*;

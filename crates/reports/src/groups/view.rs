@@ -8,7 +8,7 @@ use crate::groups::causes::{self, Cause, Evidence};
 use crate::groups::position::{Position, Total};
 use crate::groups::report::{GroupReport, Member};
 
-strandline_node::calls! {
+strandline_calls::calls! {
     /// Describes the group with this id, if it exists.
     pub DescribeGroup(String) -> Option<GroupView>, "group_lag";
 }

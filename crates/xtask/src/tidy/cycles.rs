@@ -14,6 +14,9 @@ const ITEM_KEYWORDS: [&str; 8] = [
     "const", "enum", "fn", "impl", "static", "struct", "trait", "type",
 ];
 
+/// In these crates, the top-level modules must not import each other either.
+const LAYERED: [&str; 1] = ["crates/hosting/src"];
+
 /// The imports of each module. Keys are module paths within the crate, such as `api::fetch`.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
@@ -40,8 +43,30 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
                 });
             }
         }
+        if LAYERED.contains(&directory) {
+            findings.extend(check_folders(directory, &imports));
+        }
     }
     findings
+}
+
+/// Finds the cycles between a crate's top-level modules, each with all its files.
+fn check_folders(directory: &str, imports: &Imports) -> Vec<Finding> {
+    let top = |module: &str| module.split("::").next().unwrap_or(module).to_owned();
+    let mut folders = Imports::new();
+    for (module, used) in imports {
+        let others = used.iter().map(|other| top(other));
+        let known = folders.entry(top(module)).or_default();
+        known.extend(others.filter(|other| *other != top(module)));
+    }
+    let cycles = folders.keys().filter_map(|folder| cycle(folder, &folders));
+    cycles
+        .filter(|cycle| cycle.iter().min() == cycle.first())
+        .map(|cycle| Finding {
+            place: directory.to_owned(),
+            what: format!("has folders that import each other: {}", cycle.join(" → ")),
+        })
+        .collect()
 }
 
 /// Returns a file's module path, or `None` if it is outside this crate. Also returns `None` for
@@ -260,6 +285,23 @@ mod tests {
         let found = findings(&[a, b, c]);
         assert_eq!(found, ["is in an import cycle: a → b → b::c"]);
         assert!(findings(&[a, b]).is_empty());
+    }
+
+    #[test]
+    fn finds_folders_that_import_each_other_through_different_files() {
+        let imports = |last: &str| {
+            let pairs = [("a::x", "b::y"), ("a::x", "a::z"), ("b::w", last)];
+            let mut all = Imports::new();
+            for (from, to) in pairs {
+                all.entry(from.to_owned())
+                    .or_default()
+                    .insert(to.to_owned());
+            }
+            all
+        };
+        assert!(check_folders("src", &imports("b::y")).is_empty());
+        let found = check_folders("src", &imports("a::z"));
+        assert_eq!(found[0].what, "has folders that import each other: a → b");
     }
 
     #[test]

@@ -103,12 +103,12 @@ fn expanded(image: &Image) -> Image {
 fn a_full_broker_gets_its_work_back_only_after_it_has_healed() {
     let full = reported(&three_brokers(), 0, FULL);
     assert_eq!(work(&full, "a", 0), (0, 0));
-    assert_eq!(full.cluster().exporter(), Some(BrokerId(1)));
+    assert_eq!(full.cluster().cut_coordinator(), Some(BrokerId(1)));
     assert_eq!(work(&after(&expanded(&full), preferred()), "a", 0), (0, 0));
 
     let healed = expanded(&reported(&full, 0, BrokerHealth::default()));
     assert_eq!(work(&after(&healed, preferred()), "a", 0), (1, 3));
-    assert_eq!(healed.cluster().exporter(), Some(BrokerId(0)));
+    assert_eq!(healed.cluster().cut_coordinator(), Some(BrokerId(0)));
 }
 
 #[test]

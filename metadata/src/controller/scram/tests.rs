@@ -1,9 +1,10 @@
 use proptest::prelude::*;
+use strandline_types::METADATA_VERSION;
 use strandline_types::ScramMechanism::{Sha256, Sha512};
 
 use super::*;
 use crate::controller::features::{self, FeatureUpdate};
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, decode_records, encode_records};
+use crate::record::{FeatureLevelRecord, decode_records, encode_records};
 use crate::requests::bootstrap;
 use crate::tests::fixtures::{CLUSTER, apply, brokers};
 

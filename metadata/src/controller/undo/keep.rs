@@ -8,16 +8,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strandline_types::{Resource, Retention, TIERED_COMPACTION, TopicId};
+use strandline_types::{Resource, Retention, TIERED_COMPACTION, TopicId, UndoKey};
 use uuid::Uuid;
 
 use crate::controller::cluster::draft;
 use crate::controller::{ConfigValidator, Decision};
-use crate::image::retention::POLICY;
-use crate::image::{ConfigMap, Image, PartitionImage, TopicImage, retention};
+use crate::image::retention::{self, POLICY};
+use crate::image::{ConfigMap, Image, PartitionImage, TopicImage};
 use crate::record::{
-    ConfigResource, ConfigResourceType, KeptTopicRecord, Record, RetentionHoldRecord, UndoKey,
-    UndoWindow,
+    ConfigResource, ConfigResourceType, KeptTopicRecord, Record, RetentionHoldRecord, UndoWindow,
 };
 
 /// The id of a compacted topic's copy is that topic's id, XORed with a multiple of this number.
@@ -181,7 +180,7 @@ fn lowered(change: &Change<'_>, topic: &TopicImage) -> Option<Record> {
         return None;
     }
     if is_compacted_locally(topic.name(), old, change.validator) {
-        // The bucket has this topic only in the cuts. The exporter keeps its last state as a copy.
+        // The bucket has this topic only in the cuts. The cut coordinator keeps its last state as a copy.
         let mut copy = kept(change.before, topic, change.window);
         let salt = u128::from(change.before.offset().cast_unsigned()).wrapping_mul(COPY_SALT);
         copy.topic_id = TopicId(Uuid::from_u128(topic.id().0.as_u128() ^ salt));

@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strandline_config::{DataRemoval, RemovalKind, Scope, Setting, settings_of, topic_setting};
-use strandline_types::{BrokerId, Retention, TIERED_COMPACTION, TopicId};
+use strandline_types::{BrokerId, Retention, TIERED_COMPACTION, TopicId, UndoKey};
 
 use crate::image::retention::{self, POLICY};
 use crate::image::{ConfigMap, Image};
-use crate::record::{
-    ConfigRecord, ConfigResource, Record, RetentionHoldRecord, UndoKey, UndoWindow,
-};
+use crate::record::{ConfigRecord, ConfigResource, Record, RetentionHoldRecord, UndoWindow};
 
 const RETENTION_MS: &str = "retention.ms";
 const RETENTION_BYTES: &str = "retention.bytes";
@@ -37,7 +35,7 @@ pub struct SaferSettings {
     pub ends_hold: bool,
 }
 
-/// The metadata in a cut of the recovery catalogue.
+/// The metadata in a cut.
 #[derive(Debug, Clone, Copy)]
 pub struct CutMetadata<'a> {
     /// The metadata.

@@ -237,7 +237,7 @@ fn a_compacted_topic_is_kept_as_a_copy() {
     );
 }
 
-fn rewind(image: &Image, end_offset: i64, report: Option<crate::RewindReport>) -> Image {
+fn rewind(image: &Image, end_offset: i64, report: Option<strandline_types::RewindReport>) -> Image {
     let leader_epoch = image.topics().by_id(ID).unwrap().partitions()[0].leader_epoch;
     let record = crate::RewindRecord {
         topic_id: ID,

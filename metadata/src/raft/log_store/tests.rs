@@ -9,7 +9,7 @@ use openraft::storage::RaftLogStorageExt;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, RaftLogReader, StorageError};
 use proptest::prelude::*;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, SourceAccess};
 use tempfile::TempDir;
 
 use super::*;
@@ -19,9 +19,7 @@ use crate::raft::snapshot::SnapshotStore;
 use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{LeaderId, RecordBatch};
 use crate::raft::wal::log_path;
-use crate::record::{
-    BrokerLeadershipsRecord, ImportRecord, ProducerIdsRecord, Record, SourceAccess,
-};
+use crate::record::{BrokerLeadershipsRecord, ImportRecord, ProducerIdsRecord, Record};
 use crate::tests::fixtures::CLUSTER;
 
 const SMALL: LogStoreOptions = LogStoreOptions {

@@ -1,12 +1,12 @@
 //! Encodes the records that protect history.
 
-use strandline_types::{BrokerId, Retention, TopicId, TopicName};
+use strandline_types::{BrokerId, Retention, TopicId, TopicName, UndoKey};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::encoding::import;
 use crate::record::{
     BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
-    RetentionHoldRecord, UndoKey, UndoWindow,
+    RetentionHoldRecord, UndoWindow,
 };
 
 type Decoded<T> = Result<T, DecodeError>;

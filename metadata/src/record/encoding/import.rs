@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use strandline_types::TopicId;
+use strandline_types::{SourceAccess, TopicId};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::encoding::acl;
-use crate::record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
+use crate::record::{CopiedAcls, ImportRecord, TopicImport};
 
 type Decoded<T> = Result<T, DecodeError>;
 

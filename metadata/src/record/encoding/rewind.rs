@@ -1,12 +1,9 @@
 //! Encodes the records with which partitions continue from an earlier end.
 
-use strandline_types::{TopicId, TopicName};
+use strandline_types::{RewindReport, TopicId, TopicName, TornCommits};
 
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::record::{
-    KeptOutcomeRecord, Record, RestoredTopicRecord, RewindRecord, RewindReport, TornCommits,
-    TornRecord,
-};
+use crate::record::{KeptOutcomeRecord, Record, RestoredTopicRecord, RewindRecord, TornRecord};
 
 type Decoded<T> = Result<T, DecodeError>;
 

@@ -1,11 +1,10 @@
 use proptest::prelude::*;
-
-use strandline_types::{BrokerList, Retention};
+use strandline_types::{BrokerList, Retention, UndoKey};
 
 use super::*;
 use crate::record::{
     BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, PartitionRecord,
-    RetentionHoldRecord, UndoKey, UndoWindow,
+    RetentionHoldRecord, UndoWindow,
 };
 use crate::tests::fixtures::{any_record, brokers};
 

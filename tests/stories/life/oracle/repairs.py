@@ -77,8 +77,8 @@ REPAIRS = (
         "has the records of a damaged object",
         "the newest manifest was missing or outdated",
         "a stored state of the producers is unreadable",
-        "the recovery catalogue is damaged",
-        "the recovery catalogue lacks objects",
+        "a cut is damaged",
+        "the newest cut lacks objects",
         "the table's schema was missing or damaged",
     ),
     repair(
@@ -96,7 +96,7 @@ REPAIRS = (
         f"{ALL_COPIES}|returning_manifests",
         "the bucket is ahead of the disk",
         "the local copy is gone",
-        "continuing the log from the recovery catalogue",
+        "continuing the log from the cut",
     ),
     repair("fenced producer", ALL_COPIES, "fenced a producer"),
     repair(
@@ -127,7 +127,7 @@ REPAIRS = (
         "recording a gap",
         "leave a gap",
         "the tiered records end before the local log starts",
-        "continuing without records of the recovery catalogue",
+        "continuing without records of the cut",
     ),
     repair("dropped records", NOTHING, "dropped records before their upload", "records that this broker has dropped"),
     repair("fenced uploads", NOTHING, "another cluster uses the same bucket"),

@@ -9,7 +9,7 @@
 use std::collections::HashSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_bucket::{Bucket, ObjectInfo};
+use strandline_bucket::{Bucket, Link, ObjectInfo};
 
 use super::identity::ChainIdentity;
 use super::splice::{self, Side, was_passed};
@@ -20,7 +20,7 @@ use crate::manifest::{Manifest, SealedLists, SegmentEntry};
 const PARALLEL_READS: usize = 8;
 
 /// The manifests of a partition by ascending number.
-pub(super) type Listing = [(u64, ObjectInfo)];
+pub(super) type Listing = [Link];
 
 /// Identifies the last suspects that showed no fork, so that an idle reader reads them only once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -46,17 +46,19 @@ impl Fork<'_> {
         listing: &Listing,
         cleared: &mut CheckedManifests,
     ) -> Result<Option<Manifest>, TieringError> {
-        let Some(((_, head), below)) = listing.split_last().filter(|_| !self.head.deleted) else {
+        let Some((head, below)) = listing.split_last().filter(|_| !self.head.deleted) else {
             return Ok(None);
         };
         // A restored copy has a new time in the store, and the writer's clock may be ahead.
-        let written_ms = self.head.created_ms.min(head.last_modified_ms);
+        let written_ms = self.head.created_ms.min(head.object.last_modified_ms);
         let suspects = Vec::from_iter(
             below
                 .iter()
-                .filter(|listed| listed.1.last_modified_ms > written_ms),
+                .filter(|listed| listed.object.last_modified_ms > written_ms),
         );
-        let times = suspects.iter().map(|suspect| suspect.1.last_modified_ms);
+        let times = suspects
+            .iter()
+            .map(|suspect| suspect.object.last_modified_ms);
         let these = CheckedManifests(times.fold(0, i64::wrapping_add));
         if these == *cleared && !self.lacks_records {
             return Ok(None);
@@ -64,7 +66,7 @@ impl Fork<'_> {
         let reads = Vec::from_iter(
             suspects
                 .into_iter()
-                .map(|(number, object)| self.read_if_later(*number, object)),
+                .map(|link| self.read_if_later(link.number, &link.object)),
         );
         let read: Vec<_> = stream::iter(reads)
             .buffered(PARALLEL_READS)

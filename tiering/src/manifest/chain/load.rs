@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strandline_bucket::ObjectInfo;
+use strandline_bucket::{Link, ObjectInfo};
 
 use super::fork::{CheckedManifests, Fork, Listing};
 use super::splice::was_passed;
@@ -12,23 +12,6 @@ use crate::error::{TieringError, retry_corrupt};
 use crate::manifest::{Manifest, Superseded};
 
 impl Chain {
-    /// Returns the numbers and the metadata of the manifests from number `first`, oldest first. In a
-    /// versioned bucket, each pruned manifest leaves a marker that slows a listing from the start.
-    async fn list_from(&self, first: u64) -> Result<Vec<(u64, ObjectInfo)>, TieringError> {
-        let after = (first > 1).then(|| self.keys.manifest(first - 1));
-        let listed = self
-            .bucket
-            .list(&self.keys.manifests(), after.as_deref())
-            .await?;
-        let numbered = |object: ObjectInfo| Some((self.keys.parse_manifest(&object.key)?, object));
-        Ok(listed.into_iter().filter_map(numbered).collect())
-    }
-
-    /// Returns the highest number of a manifest, unless that is below `first`.
-    pub(super) async fn newest_from(&self, first: u64) -> Result<Option<u64>, TieringError> {
-        Ok(self.list_from(first).await?.pop().map(|listed| listed.0))
-    }
-
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
         self.load(head, false).await
     }
@@ -42,8 +25,12 @@ impl Chain {
         let known = Some(Arc::clone(&head.manifest))
             .filter(|manifest| manifest.number > 0 && !head.is_hidden);
         for _ in 0..3 {
-            let listing = self.list_from(0).await?;
-            let Some((number, listed)) = listing.last() else {
+            let listing = self.keys.chain().list_from(&self.bucket, 0).await?;
+            let Some(Link {
+                number,
+                object: listed,
+            }) = listing.last()
+            else {
                 if self.put_back(known.as_deref(), None).await? {
                     continue;
                 }
@@ -188,7 +175,7 @@ impl Chain {
         };
         // T-11: a deposed leader may have written the pruned number again.
         let is_same = found.e_tag.is_some() && found.e_tag == listed.e_tag;
-        if !is_same && self.newest_from(0).await? != Some(number) {
+        if !is_same && self.keys.chain().head_from(&self.bucket, 0).await? != Some(number) {
             return Ok(None);
         }
         let mut manifest = self.identity.decode(&listed.key, &bytes, number)?;

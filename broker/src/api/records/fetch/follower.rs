@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 
 use futures::FutureExt;
 use strandline_fetch_session::{Interest, Token};
-use strandline_hosting::replication::isr;
-use strandline_hosting::{Leader, Side, Throttles};
+use strandline_hosting::{Leader, Side, Throttles, isr};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;

@@ -5,16 +5,16 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-use crate::history::rewinds::AllCoordinators;
 use clap::Parser;
-use strandline_hosting::tiering::{self, leaving, local_retention};
+use strandline_hosting::tier_state::local_retention;
+use strandline_hosting::tiering::{self, leaving};
 use strandline_hosting::{Obstacle, restore_task};
 use strandline_log::{CleanerOptions, LogCleaner};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{Offset, TimestampType};
 use tempfile::TempDir;
 
-use crate::export::tests::take_cut;
+use crate::history::rewinds::AllCoordinators;
 use crate::tests::model::check::{EVERYTHING, records_of};
 use crate::tests::model::client::{Deadline, alterable};
 use crate::tests::model::expected::ModelRecord;
@@ -226,7 +226,7 @@ impl Operator {
         if !self.world.has_tier {
             return;
         }
-        let cut = take_cut(self.world.broker()).await;
+        let cut = self.world.take_cut().await;
         for topic in USED {
             let (id, index) = self.world.partition(topic).identity();
             self.oracles[topic].note_cut(cut.log(id, index).unwrap().resume(0).offsets);

@@ -9,10 +9,10 @@ use strandline_bench::Outcome;
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     BrokerRegistration, ClusterOptions, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
-    LATEST_METADATA_VERSION, Listener, METADATA_VERSION, Metadata, MetadataOptions, ReplicaRules,
-    RequestError, SupportedFeature,
+    LATEST_METADATA_VERSION, Listener, Metadata, MetadataOptions, ReplicaRules, RequestError,
+    SupportedFeature,
 };
-use strandline_types::{BrokerId, SecurityProtocol, VoterAddress};
+use strandline_types::{BrokerId, METADATA_VERSION, SecurityProtocol, VoterAddress};
 use tokio::net::TcpListener;
 
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 500;

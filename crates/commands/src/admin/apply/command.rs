@@ -7,7 +7,8 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use strandline_client::{Client, Retry, Router, acls};
-use strandline_node::text::{printable, setting};
+use strandline_config::setting_text;
+use strandline_text::printable;
 
 use crate::admin::apply::plan::{Action, Plan, Request};
 use crate::admin::apply::state::{Section, Wanted};
@@ -210,7 +211,7 @@ fn readings(plan: &Plan<'_>) -> Vec<(usize, String)> {
         all.extend(step.values.iter().filter_map(|difference| {
             Some((
                 difference.line?,
-                setting::reading(&difference.name, difference.new.as_ref()?)?,
+                setting_text::reading(&difference.name, difference.new.as_ref()?)?,
             ))
         }));
         let is_pattern =
@@ -240,7 +241,8 @@ fn text(plan: &Plan<'_>) -> String {
         for difference in &step.values {
             let [old, new] = [&difference.old, &difference.new].map(|value| {
                 value.as_ref().map(|value| {
-                    setting::with_unit(&difference.name, value).unwrap_or_else(|| value.clone())
+                    setting_text::with_unit(&difference.name, value)
+                        .unwrap_or_else(|| value.clone())
                 })
             });
             let old = old.map(|value| value + " -> ").unwrap_or_default();

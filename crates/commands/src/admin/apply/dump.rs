@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 use strandline_client::Router;
+use strandline_config::setting_text;
 use strandline_env::files::{Draft, Readers};
-use strandline_node::text::{printable, setting};
+use strandline_text::printable;
 use strandline_types::{Acl, PatternType, ResourceType};
 
 use crate::admin::apply::state::{Described, ENTITIES, Live, RESOURCES, Section, Wanted, managed};
@@ -200,13 +201,13 @@ fn values(all: &Described) -> Value {
             name
         };
         let reads_back = |text: &String| {
-            setting::parse_value(unit, text).is_ok_and(|back| back == described.value)
+            setting_text::parse_value(unit, text).is_ok_and(|back| back == described.value)
         };
         (
             name,
-            setting::with_unit(unit, &described.value)
+            setting_text::with_unit(unit, &described.value)
                 .filter(reads_back)
-                .unwrap_or_else(|| setting::as_input(name, &described.value)),
+                .unwrap_or_else(|| setting_text::as_input(name, &described.value)),
         )
     }))
 }

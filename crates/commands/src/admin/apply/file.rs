@@ -5,9 +5,8 @@ use std::str::FromStr;
 
 use strandline_client::acls;
 use strandline_client::quotas::{self, Entity};
-use strandline_config::may_be_secret;
+use strandline_config::{may_be_secret, setting_text};
 use strandline_metadata::QuotaKey;
-use strandline_node::text::setting;
 use strandline_types::{
     Acl, AclEntry, PatternType, Permission, Resource, ResourcePattern, ResourceType, TopicName,
 };
@@ -127,7 +126,7 @@ fn settings(fields: &Map) -> Result<Settings> {
             .map(Node::text)
             .collect::<Result<Vec<_>>>()?
             .join(",");
-        let parsed = setting::parse_value(name, text.trim());
+        let parsed = setting_text::parse_value(name, text.trim());
         all.insert(
             name.clone(),
             (

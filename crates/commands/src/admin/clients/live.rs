@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use strandline_client::{Client, RequestMode, Router, To};
-use strandline_node::stop_or_hangup_signal;
-use strandline_node::text::printable;
+use strandline_env::stop_or_hangup_signal;
 use strandline_reports::clients::{ClientQuery, Clients, DescribeClients, Dimension, Order};
+use strandline_text::printable;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::admin::clients::layout;

@@ -1,8 +1,8 @@
 //! Formats the load of clients as a table.
 
-use strandline_node::text::printable;
 use strandline_reports::clients::{ClientQuery, ClientRow, ClientUsage, Clients, Dimension};
 use strandline_reports::groups::short_duration;
+use strandline_text::printable;
 
 use crate::progress::size;
 use crate::table::align;

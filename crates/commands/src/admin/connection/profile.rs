@@ -2,8 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use strandline_config::{ClientFile, login_setting};
-use strandline_node::text::setting;
+use strandline_config::{ClientFile, login_setting, setting_text};
 
 use crate::admin::connection::source::Source;
 use crate::admin::connection::store;
@@ -100,10 +99,10 @@ struct Edit {
     /// The profile's name.
     name: String,
     /// A setting of a Java client or of kcat. May be repeated.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = setting::split)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = setting_text::split)]
     set: Vec<(String, String)>,
     /// Reads a value, such as sasl.password, from a file. May be repeated.
-    #[arg(long, value_name = "NAME=FILE", value_parser = setting::split)]
+    #[arg(long, value_name = "NAME=FILE", value_parser = setting_text::split)]
     from_file: Vec<(String, String)>,
     /// Removes a setting. May be repeated.
     #[arg(long, value_name = "NAME")]

@@ -1,6 +1,6 @@
 //! Writes the bill as a table, with the period and the prices below it.
 
-use strandline_node::text::units::spell_duration;
+use strandline_config::units::spell_duration;
 use strandline_reports::cost::{Items, Period, Prices, Row, RowKind, Statement};
 
 use crate::table::{align, time};

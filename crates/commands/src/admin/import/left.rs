@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strandline_node::import_messages::{Finding, LeftAcl, LeftReason, Report, Subject};
+use strandline_calls::import::{Finding, LeftAcl, LeftReason, Report, Subject};
 use strandline_types::Acl;
 
 use crate::admin::import::lines::{MAX_LINES, limit, list};
@@ -141,7 +141,7 @@ fn some_of(names: &[&str]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strandline_node::import_messages::{State, TopicReport};
+    use strandline_calls::import::{State, TopicReport};
     use strandline_types::{
         AclEntry, AclOperation, PatternType, Permission, ResourcePattern, ResourceType,
     };

@@ -1,7 +1,7 @@
 //! Prints a list of any length in a bounded number of lines.
 
-use strandline_node::import_messages::{Report, State};
-use strandline_node::text::printable;
+use strandline_calls::import::{Report, State};
+use strandline_text::printable;
 
 /// A longer list is complete only in the JSON.
 pub(super) const MAX_LINES: usize = 50;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use strandline_metadata::SourceAccess;
-use strandline_node::import_messages::Report;
+use strandline_calls::import::Report;
 use strandline_security::PortableClient;
+use strandline_types::SourceAccess;
 
 use crate::admin::connect::client_config;
 use crate::admin::error::AdminError;

@@ -1,11 +1,11 @@
 //! Formats the report of an import for people.
 
-use strandline_node::import_messages::{Report, State, TopicReport};
-use strandline_node::text::units::spell_duration;
-use strandline_node::text::{printable, setting};
+use strandline_calls::import::{Report, State, TopicReport};
+use strandline_config::setting_text;
+use strandline_config::units::spell_duration;
+use strandline_text::printable;
 
-use crate::admin::import::left;
-use crate::admin::import::lines;
+use crate::admin::import::{left, lines};
 use crate::progress::{count, size};
 use crate::table::align;
 
@@ -161,7 +161,7 @@ fn row(topic: &TopicReport) -> Vec<String> {
                 .settings
                 .get(name)
                 .filter(|value| *value != "-1" && policy.contains("delete"))?;
-            Some(setting::with_unit(name, value).unwrap_or_else(|| format!("{name}={value}")))
+            Some(setting_text::with_unit(name, value).unwrap_or_else(|| format!("{name}={value}")))
         });
     let retention = Some(Vec::from_iter(limits).join(","))
         .filter(|text| !text.is_empty())

@@ -8,13 +8,13 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use regex::Regex;
 use serde::Serialize;
+use strandline_client::comparison::{Comparison, Differences, Side};
 use strandline_client::configs::Resource;
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup, Route};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader};
 use strandline_client::{Client, Error, Retry, Router};
 use strandline_config::HostPort;
-use strandline_node::comparison::{Comparison, Differences, Side};
-use strandline_node::text::printable;
+use strandline_text::printable;
 use strandline_types::Offset;
 use strandline_wire::ErrorCode;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
+use strandline_calls::commands::PartitionCounts;
 use strandline_client::{Client, Error, Router};
-use strandline_node::call::commands::PartitionCounts;
 use strandline_wire::messages::MetadataResponse;
 
 use crate::admin::connect::with_router;
@@ -251,7 +251,7 @@ async fn voters(router: &Router) -> Result<Vec<Value>, Error> {
 
 #[cfg(test)]
 mod tests {
-    use strandline_node::call::commands::View;
+    use strandline_calls::commands::View;
 
     use super::*;
     use crate::admin::visibility::Evidence;

@@ -6,8 +6,8 @@ use strandline_client::configs::Resource;
 use strandline_client::new_names::{self, Name};
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, Router, advice};
-use strandline_node::text::position::Position;
-use strandline_node::text::setting;
+use strandline_config::setting_text;
+use strandline_text::position::Position;
 
 use crate::admin::apply::broker_values::BrokerValues;
 use crate::admin::connect::with_change;
@@ -54,10 +54,10 @@ enum Action {
         #[command(flatten)]
         target: Target,
         /// A name that ends in .ms takes a duration such as 90d, and one in .bytes a size such as 2GiB.
-        #[arg(value_name = "NAME=VALUE", value_parser = setting::parse, required_unless_present = "from_file")]
+        #[arg(value_name = "NAME=VALUE", value_parser = setting_text::parse, required_unless_present = "from_file")]
         settings: Vec<(String, String)>,
         /// Reads a value, such as a password, from a file. May be repeated.
-        #[arg(long, value_name = "NAME=FILE", value_parser = setting::split)]
+        #[arg(long, value_name = "NAME=FILE", value_parser = setting_text::split)]
         from_file: Vec<(String, String)>,
         /// Changes nothing. The cluster only validates the request.
         #[arg(long)]
@@ -110,7 +110,7 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
             } => {
                 let settings = &mut settings.clone();
                 for (name, path) in from_file {
-                    let value = setting::parse_value(name, &read_value(path.as_ref())?);
+                    let value = setting_text::parse_value(name, &read_value(path.as_ref())?);
                     let value = value.map_err(|why| AdminError::usage(format!("{name} {why}")))?;
                     settings.push((name.clone(), value));
                 }
@@ -239,7 +239,7 @@ pub(crate) async fn describe(
         let value = config.value.as_deref();
         json!({
             "name": &*config.name, "value": value, "source": source, "sensitive": config.is_sensitive,
-            "with_unit": value.and_then(|value| setting::with_unit(&config.name, value)),
+            "with_unit": value.and_then(|value| setting_text::with_unit(&config.name, value)),
         })
     });
     Ok(sorted(rows.collect(), &["name"]))

@@ -2,10 +2,10 @@
 
 use clap::{Args, ValueEnum};
 use serde_json::json;
+use strandline_calls::commands::CurrentState;
+use strandline_calls::tables::{StateQuery, StateRequest};
 use strandline_client::Router;
 use strandline_client::partitions::Lookup;
-use strandline_node::call::commands::CurrentState;
-use strandline_node::table_messages::{StateQuery, StateRequest};
 
 use crate::admin::error::AdminError;
 use crate::admin::offsets;

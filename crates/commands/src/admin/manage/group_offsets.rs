@@ -10,7 +10,7 @@ use strandline_client::group_offsets::{self, ByTopic};
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
 use strandline_client::{Client, Router, advice, worst};
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_types::Offset;
 
 use crate::admin::error::AdminError;

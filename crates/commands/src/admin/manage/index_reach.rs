@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::Value;
+use strandline_calls::commands::DescribeIndex;
+use strandline_calls::index::{IndexReport, IndexRequest};
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, RequestMode, Router, To};
-use strandline_node::call::commands::DescribeIndex;
-use strandline_node::index_messages::{IndexReport, IndexRequest};
 
 use crate::admin::requests;
 

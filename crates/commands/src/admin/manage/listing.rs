@@ -1,7 +1,7 @@
 //! A command's result, as JSON and as text for people.
 
 use serde_json::Value;
-use strandline_node::text::printable;
+use strandline_text::printable;
 
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;

@@ -5,7 +5,7 @@ use serde_json::json;
 use strandline_client::Router;
 use strandline_client::new_names::{self, Name};
 use strandline_client::quotas::{self, CLIENT_ID, Entity, IP, USER};
-use strandline_node::text::setting;
+use strandline_config::setting_text;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
@@ -225,7 +225,7 @@ async fn alter(
 }
 
 fn quota(text: &str) -> Result<(String, f64), String> {
-    let (key, value) = setting::split(text)?;
+    let (key, value) = setting_text::split(text)?;
     let key = known_key(&key)?;
     let value = quotas::parse_value(&key, &value)?;
     Ok((key, value))

@@ -4,14 +4,14 @@
 
 use clap::Args;
 use serde_json::json;
+use strandline_calls::commands::{DescribeRepair, StartRepair};
+use strandline_calls::tables::{RepairTable, Repairing};
 use strandline_client::Router;
 use strandline_client::partitions::Lookup;
-use strandline_node::call::commands::{DescribeRepair, StartRepair};
-use strandline_node::table_messages::{RepairTable, Repairing};
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
-use crate::admin::offsets::{self};
+use crate::admin::offsets;
 use crate::admin::options::WaitOptions;
 use crate::admin::requests::ask_leaders;
 use crate::admin::session::watch;

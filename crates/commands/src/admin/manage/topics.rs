@@ -2,13 +2,13 @@
 
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
+use strandline_calls::commands::PreviewDeletion;
 use strandline_client::configs::Resource;
 use strandline_client::partitions::{
     EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
 };
 use strandline_client::{Error, Router, advice, calls, topics};
-use strandline_node::call::commands::PreviewDeletion;
-use strandline_node::text::setting;
+use strandline_config::setting_text;
 use strandline_reports::undo;
 use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
@@ -119,7 +119,7 @@ struct Create {
     #[arg(long, short, value_name = "REPLICAS", value_parser = value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// A setting of the topic, such as retention.ms=90d. May be repeated.
-    #[arg(long, alias = "config", value_name = "NAME=VALUE", value_parser = setting::parse)]
+    #[arg(long, alias = "config", value_name = "NAME=VALUE", value_parser = setting_text::parse)]
     set: Vec<(String, String)>,
     /// Succeeds without a change if the topic exists.
     #[arg(long)]

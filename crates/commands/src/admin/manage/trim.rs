@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 use strandline_client::partitions::{EARLIEST, Lookup, Offsets};
 use strandline_client::{Client, Error, Router, To, check, incomplete, only, string, worst};
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteRecordsRequest;
 use strandline_wire::messages::delete_records_request::{

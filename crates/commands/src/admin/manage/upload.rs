@@ -3,11 +3,11 @@
 //! **Retries**: a leader keeps the request only in memory, so the command repeats it to a new leader.
 
 use serde_json::json;
+use strandline_calls::commands::{DescribeUpload, StartUpload};
+use strandline_calls::history::{Upload, Uploading};
 use strandline_client::Router;
 use strandline_client::partitions::{LATEST, Lookup};
-use strandline_node::call::commands::{DescribeUpload, StartUpload};
-use strandline_node::history_messages::{Upload, Uploading};
-use strandline_node::text::printable;
+use strandline_text::printable;
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;

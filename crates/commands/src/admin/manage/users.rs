@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use strandline_calls::users::ChangeOptions;
 use strandline_client::Router;
 use strandline_client::users::{self, Hashing, Users};
-use strandline_metadata::{METADATA_VERSION, OVERLAP_LEVEL};
-use strandline_node::text::units;
-use strandline_node::user_messages::ChangeOptions;
-use strandline_types::ScramMechanism;
+use strandline_config::units;
+use strandline_metadata::OVERLAP_LEVEL;
+use strandline_types::{METADATA_VERSION, ScramMechanism};
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;

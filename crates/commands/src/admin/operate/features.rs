@@ -3,12 +3,13 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
+use strandline_calls::commands::{FragileTopics, ListFragileTopics};
 use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_config::setting_text;
 use strandline_metadata::floor::FLOOR_METADATA_VERSION;
 use strandline_metadata::redundancy::TWO_COPIES_LEVEL;
-use strandline_metadata::{METADATA_VERSION, retired};
-use strandline_node::call::commands::{FragileTopics, ListFragileTopics};
-use strandline_node::text::setting;
+use strandline_metadata::retired;
+use strandline_types::METADATA_VERSION;
 use strandline_wire::messages::UpdateFeaturesRequest;
 use strandline_wire::messages::update_features_request::FeatureUpdateKey;
 
@@ -244,7 +245,7 @@ async fn update(
 }
 
 fn level(text: &str) -> Result<(String, i16), String> {
-    let (name, level) = setting::split(text)?;
+    let (name, level) = setting_text::split(text)?;
     Ok((
         name,
         level

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, value_parser};
 use serde_json::json;
 use strandline_client::{Client, Error, Router, To, check, string};
-use strandline_node::text::units::{rate_bytes, spell_size};
+use strandline_config::units::{rate_bytes, spell_size};
 use strandline_wire::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use strandline_client::{Client, Error, Router, To, check, incomplete, only, string};
-use strandline_node::text::units::{duration_ms, spell_duration};
+use strandline_config::units::{duration_ms, spell_duration};
 use strandline_types::{Offset, TRANSACTION_STATE_TOPIC};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::describe_producers_response::ProducerState;

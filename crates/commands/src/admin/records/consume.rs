@@ -9,10 +9,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, Error};
+use strandline_config::units::duration_ms;
 use strandline_env::Clock;
-use strandline_node::text::position::Position;
-use strandline_node::text::template::Template;
-use strandline_node::text::units::duration_ms;
+use strandline_text::position::Position;
+use strandline_text::template::Template;
 use strandline_types::Offset;
 
 use crate::admin::connect::with_change;

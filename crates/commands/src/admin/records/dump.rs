@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use clap::Args;
-use strandline_node::text::template::Template;
 use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchHeader, records, take_fetched};
+use strandline_text::template::Template;
 
 use crate::admin::error::AdminError;
 use crate::admin::records::find::filter::MAX_DECOMPRESSED_BYTES;

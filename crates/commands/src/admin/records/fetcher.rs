@@ -10,13 +10,13 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use strandline_calls::search::{SCAN_TAG, ScanReport};
+use strandline_client::cursor::Cursor;
 use strandline_client::partitions::{
     EARLIEST, FetchLimits, Lookup, Scanned, Search, fetch, search,
 };
 use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
 use strandline_client::{Client, Error, Router, To, check, worst};
-use strandline_node::cursor::Cursor;
-use strandline_node::search::{SCAN_TAG, ScanReport};
 use strandline_records::BatchHeader;
 use strandline_types::{Offset, TopicId};
 use strandline_wire::ErrorCode;

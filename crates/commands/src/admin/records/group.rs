@@ -9,13 +9,12 @@ use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
-use strandline_client::group_offsets;
+use strandline_client::cursor::Cursor;
 use strandline_client::groups::Group;
 use strandline_client::membership::{Assignment, Membership, Standing};
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
-use strandline_client::{Client, Error, Result, Router, To};
-use strandline_node::cursor::Cursor;
-use strandline_node::stop_signal;
+use strandline_client::{Client, Error, Result, Router, To, group_offsets};
+use strandline_env::stop_signal;
 use strandline_types::Offset;
 use strandline_wire::messages::OffsetFetchRequest;
 

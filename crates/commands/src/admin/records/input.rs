@@ -9,8 +9,8 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::retry_on_intr;
 use strandline_env::Clock;
 use strandline_env::text::{Stream, UTF8_MARK};
-use strandline_node::text::json_line::{self, Parsed};
 use strandline_records::Record;
+use strandline_text::json_line::{self, Parsed};
 use tokio::sync::mpsc;
 
 use crate::exit::print_error;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use strandline_client::Result;
-use strandline_node::cursor::Cursor;
+use strandline_client::cursor::Cursor;
 use strandline_records::Record;
 
 use crate::admin::records::fetcher::Fetcher;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use strandline_client::{Client, Result};
-use strandline_node::text::units::spell_duration;
+use strandline_config::units::spell_duration;
 use strandline_types::Offset;
 
 use crate::admin::records::fetcher::Fetcher;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use strandline_calls::skips::Skips;
 use strandline_client::catch_up::{self, CatchUp, Step};
+use strandline_client::cursor::Cursor;
 use strandline_client::partitions::{LATEST, Lookup, Offsets};
 use strandline_client::{Client, Result};
-use strandline_node::cursor::Cursor;
-use strandline_node::skips::Skips;
 
 use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::topic_settings::Settings;

@@ -6,10 +6,10 @@ use std::rc::Rc;
 
 use rustix::fs::{FileType, fstat};
 use strandline_client::Error;
-use strandline_node::text::json_line;
-use strandline_node::text::template::Template;
 use strandline_records::Record;
 use strandline_schemas::{Part, Texts};
+use strandline_text::json_line;
+use strandline_text::template::Template;
 
 use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::ledger::{Piece, Queue};

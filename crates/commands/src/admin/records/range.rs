@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 
+use strandline_calls::skips::SkipQuery;
+use strandline_client::cursor::Cursor;
 use strandline_client::partitions::{LATEST, Lookup};
 use strandline_client::{Result, Router, incomplete};
-use strandline_node::cursor::Cursor;
-use strandline_node::skips::SkipQuery;
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 use strandline_types::Offset;
 
 use crate::admin::offsets::resolve;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use strandline_node::text::printable;
+use strandline_text::printable;
 
 use crate::admin::options::ConnectOptions;
 use crate::admin::user_text::note;

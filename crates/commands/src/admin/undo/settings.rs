@@ -2,7 +2,7 @@
 
 use strandline_client::Router;
 use strandline_client::configs::Resource;
-use strandline_node::text::setting;
+use strandline_config::setting_text;
 
 use crate::admin::options::ConnectOptions;
 use crate::admin::undo::call::Call;
@@ -74,7 +74,7 @@ fn advice(connect: &ConnectOptions, resource: Resource<'_>, change: &Change<'_>)
     let name = change.name;
     let command = match change.old {
         Old::Own(value) => {
-            let value = setting::as_input(name, value);
+            let value = setting_text::as_input(name, value);
             Some(call("configs set", connect, resource).operand(&format!("{name}={value}")))
         }
         Old::Inherited if change.is_unset => return None,

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use strandline_calls::commands::ListUndo;
+use strandline_calls::history::{Cause, Undoable};
 use strandline_client::{Client, Error, RequestMode, Router, To};
-use strandline_node::call::commands::ListUndo;
-use strandline_node::history_messages::{Cause, Undoable};
 use strandline_types::TopicId;
 
 use crate::admin::options::ConnectOptions;

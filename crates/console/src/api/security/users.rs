@@ -1,8 +1,8 @@
 //! Lists and deletes SCRAM users, and sets their passwords.
 
 use axum::response::Response;
+use strandline_calls::users::ChangeOptions;
 use strandline_client::users::{self, Hashing, Users};
-use strandline_node::user_messages::ChangeOptions;
 use strandline_types::AclOperation::Alter;
 use strandline_types::{Resource, ScramMechanism};
 

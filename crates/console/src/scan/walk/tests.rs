@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use strandline_node::search::ScanReport;
-use strandline_node::skips::Skips;
+use strandline_calls::search::ScanReport;
+use strandline_calls::skips::Skips;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 

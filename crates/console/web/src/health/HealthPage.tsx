@@ -79,7 +79,7 @@ function Figures({ health }: { health: Health }) {
       </Stat>
       <Stat label="Recovery point" value={age}>
         {!intervalMs
-          ? "The recovery export is off"
+          ? "The cuts are off"
           : pointMs == null
             ? `A cut is due every ${duration(intervalMs)}`
             : `A rebuild restores ${time(pointMs)}`}

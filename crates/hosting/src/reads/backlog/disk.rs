@@ -10,7 +10,7 @@ use strandline_types::Offset;
 use crate::reads::aborted::Aborted;
 use crate::reads::backlog::counts::Job;
 use crate::reads::backlog::tally::{Tally, may_be_aborted};
-use crate::repair::report;
+use crate::suspicion;
 
 /// How long one question may look for the first unread records, and then count the others.
 const FIND_TIME: Duration = Duration::from_millis(400);
@@ -86,7 +86,7 @@ impl Pass<'_> {
             let max_bytes = if is_first_batch { 1 } else { STEP_BYTES };
             if let Err(error) = step(log, &mut tally, max_bytes, upper) {
                 if let LogError::Corrupt { .. } = error {
-                    report::suspect_offsets(&job.partition, tally.end..tally.end + 1);
+                    suspicion::suspect_offsets(&job.partition, tally.end..tally.end + 1);
                 }
                 break;
             }

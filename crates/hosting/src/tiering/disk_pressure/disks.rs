@@ -10,8 +10,8 @@ use strandline_types::{BrokerId, Offset};
 
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::tier_state::{demand, gaps, local_retention, snapshot};
 use crate::tiering::disk_pressure::leaders::Blocked;
-use crate::tiering::{demand, local_retention, outage, snapshot};
 
 /// A file system with log directories.
 pub(super) struct MeasuredDisk {
@@ -110,7 +110,7 @@ fn measure_log(partition: Arc<Partition>, blocked: &Blocked) -> MeasuredLog {
         }
         base = segment.next_offset;
     }
-    let may_drop = outage::has_drop_policy(&partition);
+    let may_drop = gaps::has_drop_policy(&partition);
     MeasuredLog {
         partition,
         space,

@@ -10,10 +10,10 @@ use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_types::{BrokerId, Offset, TopicId};
 
-use crate::health::survey::{Answer, NoAnswer, Question, SpaceRequest};
 use crate::host::Host;
 use crate::partition::produce_throttle::Source;
-use crate::tiering::demand;
+use crate::peers::{Answer, NoAnswer, Question, SpaceRequest};
+use crate::tier_state::demand;
 
 type Key = (TopicId, i32);
 

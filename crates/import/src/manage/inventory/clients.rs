@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use strandline_calls::import::{Finding, Subject};
 use strandline_client::quotas::Entity;
 use strandline_client::users::Hashing;
 use strandline_metadata::{EntityType, QuotaKey, QuotasImage, ScramImage};
-use strandline_node::import_messages::{Finding, Subject};
 
 use crate::source::tokens::Token;
 

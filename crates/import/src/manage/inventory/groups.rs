@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strandline_node::import_messages::{Finding, Report, Subject};
+use strandline_calls::import::{Finding, Report, Subject};
 
 use crate::source::groups::{GroupSummary, Protocol};
 

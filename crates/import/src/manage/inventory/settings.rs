@@ -1,7 +1,7 @@
 //! Finds the settings of topics and groups that will differ here. It does no I/O. Rules: I-6.
 
+use strandline_calls::import::{Finding, Subject};
 use strandline_config::{ConfigEntry, ConfigErrors, group_settings};
-use strandline_node::import_messages::{Finding, Subject};
 use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult as Described;
 
 use crate::manage::settings::{OLD_DIFFERENCE, Settings};

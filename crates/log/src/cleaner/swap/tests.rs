@@ -118,9 +118,9 @@ fn before() -> Before {
     let end = log.log_end_offset();
     {
         let mut state = log.local.lock_state();
-        let active = state.segments.active().base_offset;
+        let active = state.segments().active().base_offset;
         log.local
-            .wait_until(&mut state, |s| s.writer_base == active)
+            .wait_until(&mut state, |s| s.writer_base() == active)
             .unwrap();
     }
     log.set_high_watermark(end);
@@ -255,7 +255,14 @@ fn reader_never_opens_the_file_of_another_swap() {
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let done = cleaner.clean_dirtiest(&[Arc::clone(&log)], 0);
     done.report().unwrap();
-    let cleaned = log.local.lock_state().segments.iter().next().unwrap().id();
+    let cleaned = log
+        .local
+        .lock_state()
+        .segments()
+        .iter()
+        .next()
+        .unwrap()
+        .id();
     let kind = SegmentFile::Log;
     let path = kind.path(&log.folder(), 0);
     let swap = kind.path_with_suffix(&log.folder(), 0, SWAP);
@@ -271,8 +278,7 @@ fn reader_never_opens_the_file_of_another_swap() {
     fs::write(&path, b"replaced").unwrap();
     log.local
         .lock_state()
-        .segments
-        .at_mut(0)
+        .segment_mut(0)
         .unwrap()
         .has_swap_suffix = true;
     assert_eq!(size(opened().unwrap()), own);

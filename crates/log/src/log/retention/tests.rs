@@ -60,9 +60,9 @@ fn retention_stops_waiting_for_a_roll_when_the_log_is_deleted() {
         let outcome = log.retention().apply(0, None);
         matches!(outcome, Err(LogError::Deleted(_)))
     });
-    until(|| log.local.lock_state().waiters > 0);
+    until(|| log.local.lock_state().has_waiters());
     let deletion = begin(|log| log.lifecycle().delete().is_ok());
-    until(|| log.local.lock_state().queue.items.is_empty());
+    until(|| log.local.lock_state().queue().items.is_empty());
     drop(busy);
     let long = Duration::from_secs(20);
     assert_eq!(retention.recv_timeout(long), Ok(true));
@@ -94,7 +94,7 @@ fn retention_keeps_segments_added_while_it_waited_for_the_writer() {
     for next in 1..3 {
         append().unwrap();
         log.appender().roll(0).unwrap();
-        until(|| log.local.lock_state().writer_base == next);
+        until(|| log.local.lock_state().writer_base() == next);
     }
     // Block the writer after the third batch until `busy` is dropped.
     let (busy, writer) = mpsc::channel::<()>();
@@ -107,7 +107,7 @@ fn retention_keeps_segments_added_while_it_waited_for_the_writer() {
     log.set_high_watermark(3);
     std::thread::scope(|scope| {
         let retention = scope.spawn(|| log.retention().apply(0, None));
-        until(|| log.local.lock_state().waiters > 0);
+        until(|| log.local.lock_state().has_waiters());
         let cleaner = LogCleaner::new(CleanerOptions::default());
         let cleaned = cleaner.clean_dirtiest(&[Arc::clone(&log)], 0);
         assert!(cleaned.report().is_some());
@@ -132,14 +132,15 @@ fn log_start_is_checkpointed_until_segment_deletion_is_durable() {
         .append_as_leader(BatchSpec::default().build(), 0, 0)
         .unwrap();
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().writer_base == 1);
+    until(|| log.local.lock_state().writer_base() == 1);
     log.set_high_watermark(1);
     log.start().delete_records_to(1).unwrap();
     let line = || log.checkpoint_offsets().log_start;
     assert_eq!(line(), Some(1));
     let removed = log
         .retention()
-        .detach_segments(&mut log.local.lock_state(), 1, Pass::Full);
+        .detach_segments(&mut log.local.lock_state(), 1, 0, Pass::Full)
+        .unwrap();
     assert_eq!(line(), Some(1));
     log.retention().mark_deleted(&removed).unwrap();
     assert_eq!(line(), None);
@@ -160,13 +161,14 @@ fn crash_after_retention_leaves_no_outdated_start_in_the_checkpoint() {
             .unwrap();
     }
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().writer_base == 2);
+    until(|| log.local.lock_state().writer_base() == 2);
     log.set_high_watermark(2);
     log.start().delete_records_to(1).unwrap();
     log.start().persist().unwrap();
     let removed = log
         .retention()
-        .detach_segments(&mut log.local.lock_state(), 1, Pass::Full);
+        .detach_segments(&mut log.local.lock_state(), 1, 0, Pass::Full)
+        .unwrap();
     log.retention().mark_deleted(&removed).unwrap();
     let path = folder.path().join(crate::checkpoint::LOG_START);
     assert!(
@@ -194,7 +196,7 @@ fn next_retention_pass_retries_failed_deletions() {
             .append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
         log.appender().roll(0).unwrap();
-        until(|| log.local.lock_state().writer_base == next);
+        until(|| log.local.lock_state().writer_base() == next);
     }
     log.set_high_watermark(3);
     let files = || {
@@ -210,11 +212,11 @@ fn next_retention_pass_retries_failed_deletions() {
     assert_eq!(log.local_log_start_offset(), 1);
     log.start().delete_records_to(2).unwrap();
     assert!(log.retention().apply_to_sealed(0, None).is_err());
-    assert!(files() > 0 && !log.local.lock_state().deleting.is_empty());
+    assert!(files() > 0 && !log.local.lock_state().deleting().is_empty());
     std::fs::remove_dir(path).unwrap();
     let outcome = log.retention().apply_to_sealed(0, None).unwrap();
     assert_eq!(outcome.deleted_segments, 2);
-    assert_eq!(log.local.lock_state().deleting.len(), 0);
+    assert_eq!(log.local.lock_state().deleting().len(), 0);
     until(|| files() == 0);
 }
 
@@ -243,7 +245,7 @@ fn retention_does_not_touch_files_of_a_recreated_log() {
     };
     let log = create();
     log.appender().roll(0).unwrap();
-    until(|| log.local.lock_state().writer_base == 1);
+    until(|| log.local.lock_state().writer_base() == 1);
     std::thread::scope(|scope| {
         let shared = log.local.dir();
         let held = shared.hold_checkpoints();
@@ -253,7 +255,7 @@ fn retention_does_not_touch_files_of_a_recreated_log() {
             log.lifecycle().delete().unwrap();
             create();
         });
-        until(|| recreate.is_finished() || log.local.lock_state().waiters > 0);
+        until(|| recreate.is_finished() || log.local.lock_state().has_waiters());
         drop(held);
         assert_eq!(retention.join().unwrap().unwrap().deleted_segments, 1);
         recreate.join().unwrap();
@@ -264,4 +266,44 @@ fn retention_does_not_touch_files_of_a_recreated_log() {
     let log = loaded.logs.first().unwrap();
     let offsets = log.offsets();
     assert_eq!((offsets.local_log_start, offsets.log_end), (0, 1));
+}
+
+// L-31
+#[test]
+fn a_removal_of_uncommitted_records_halts_only_its_log_and_deletes_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = || LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
+    let dir = LogDir::open(folder.path(), options()).unwrap();
+    let [log, other] = [0, 1].map(|index| {
+        let partition = TopicPartition::new(TopicName::new("t").unwrap(), index);
+        dir.create_log(partition, TopicId::random(), LogConfig::default())
+            .unwrap()
+    });
+    let append = |log: &Log| {
+        log.appender()
+            .append_as_leader(BatchSpec::default().build(), 0, 0)
+    };
+    append(&log).unwrap();
+    log.appender().roll(0).unwrap();
+    until(|| log.local.lock_state().writer_base() == 1);
+
+    let removed = log
+        .retention()
+        .detach_segments(&mut log.local.lock_state(), 1, 0, Pass::Full);
+
+    assert!(removed.is_err() && log.is_offline() && append(&log).is_err());
+    assert_eq!((log.log_start_offset(), log.set_high_watermark(1)), (0, 0));
+    assert!(log.lifecycle().delete().is_err());
+    assert!(
+        SegmentFile::Log
+            .path(&log.folder(), 0)
+            .metadata()
+            .unwrap()
+            .len()
+            > 0
+    );
+    assert!(!dir.is_offline() && append(&other).is_ok());
+    assert_eq!(dir.halted_logs(), 1);
+    // The next start must not trust this log's state.
+    assert!(dir.close().is_err());
 }

@@ -22,7 +22,7 @@ fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
         std::thread::yield_now();
     }
     let state = log.local.lock_state();
-    let bases: Vec<Offset> = state.segments.iter().map(|s| s.base_offset).collect();
+    let bases: Vec<Offset> = state.segments().iter().map(|s| s.base_offset).collect();
     drop(state);
     let path = SegmentFile::Log.path(&log.folder(), bases[1]);
     drop((log, dir));
@@ -136,7 +136,7 @@ fn segments_after_lost_unflushed_records_are_deleted() {
         log.appender().roll(0).unwrap();
         send(&log, 3).unwrap();
         log.appender().roll(0).unwrap();
-        while log.local.lock_state().writer_base < 4 {
+        while log.local.lock_state().writer_base() < 4 {
             std::thread::yield_now();
         }
         let folder = log.folder().to_path_buf();
@@ -180,7 +180,7 @@ fn offsets_after_losing(lost: &[Offset], start: Offset) -> (Offset, Offset) {
         let batch = built(builder(), std::slice::from_ref(&pair));
         log.appender().append_as_leader(batch, 0, 0).unwrap();
         log.appender().roll(0).unwrap();
-        while log.local.lock_state().writer_base < end {
+        while log.local.lock_state().writer_base() < end {
             std::thread::yield_now();
         }
     }
@@ -358,7 +358,7 @@ fn leader_epochs_of_flushed_records_survive_a_power_loss() {
     };
     append(1);
     log.appender().roll(0).unwrap();
-    while log.local.lock_state().writer_base == 0 {
+    while log.local.lock_state().writer_base() == 0 {
         std::thread::yield_now();
     }
     let outcome = log.retention().apply(0, Some(0)).unwrap();

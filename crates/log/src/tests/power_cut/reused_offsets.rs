@@ -145,7 +145,7 @@ fn old_checkpoints_do_not_cover_new_records() {
         ),
         (
             |log| log.compaction().set_cleaned_to(5).unwrap(),
-            |log| log.local.lock_state().cleaning.cleaned_to.unwrap_or(0),
+            |log| log.local.lock_state().cleaning().cleaned_to.unwrap_or(0),
         ),
     ];
     let found = checkpoints.map(|(raise, get)| {
@@ -175,7 +175,10 @@ fn recovery_removes_a_time_index_entry_of_a_lost_record() {
     fs::write(segment(target.path()).with_extension("timeindex"), entry).unwrap();
     fs::write(segment(target.path()).with_extension("index"), []).unwrap();
     let log = load(&open(target.path())).remove(0);
-    assert_eq!(log.local.lock_state().segments.active().max_timestamp, 1000);
+    assert_eq!(
+        log.local.lock_state().segments().active().max_timestamp,
+        1000
+    );
 }
 
 // F-31: zeros replace the entry's offsets, so it seems to belong to the flushed records.
@@ -205,8 +208,7 @@ fn a_late_flush_does_not_trim_a_segment_that_is_active_again() {
     log.flusher().flush_appended().unwrap();
     log.local
         .lock_state()
-        .segments
-        .at_mut(0)
+        .segment_mut(0)
         .unwrap()
         .preallocated_to = 1 << 20;
     // The writer has written these bytes, but has not yet updated the segment's size.

@@ -68,7 +68,7 @@ fn describe(log: &Log) -> Vec<String> {
     lines.push(format!("{offsets:?} {}", log.recovery_point()));
     lines.push(format!("{aborted:?} {:?}", log.epochs().history()));
     lines.push(format!("{:?}", log.producers().open_transactions()));
-    for segment in log.local.lock_state().segments.iter() {
+    for segment in log.local.lock_state().segments().iter() {
         let times = [segment.max_timestamp, segment.first_timestamp];
         let sizes = [segment.size, segment.bytes_since_index_entry];
         let max_at = segment.offset_of_max_timestamp;

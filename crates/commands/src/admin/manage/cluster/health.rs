@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use strandline_calls::commands::SurveyLinks;
 use strandline_client::{Client, Error, Router};
-use strandline_node::call::commands::SurveyLinks;
 use strandline_reports::health::{Check, CheckHealth, CheckRequest, Finding, Severity};
 
 use crate::admin::requests;

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use serde_json::json;
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
 use strandline_client::{Client, Error, Result, Router, To, catch_up, incomplete};
-use strandline_node::text::position::Position;
+use strandline_text::position::Position;
 
 use crate::admin::connect::{choose, router};
 use crate::admin::error::AdminError;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use clap::{Args, value_parser};
 use serde_json::json;
-use strandline_node::text::position::Position;
-use strandline_node::text::units::duration_ms;
+use strandline_config::units::duration_ms;
 use strandline_records::Compression;
 use strandline_search::Criteria;
+use strandline_text::position::Position;
 use twox_hash::XxHash3_64;
 
 use crate::admin::records::find::filter::Filter;

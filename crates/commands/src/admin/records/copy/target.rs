@@ -1,7 +1,7 @@
 //! Creates the target of a copy, and checks that it keeps the copies as they are. Rules: SE-38.
 
 use strandline_client::{Client, Error, Result, Router};
-use strandline_node::text::units::spell_duration;
+use strandline_config::units::spell_duration;
 use strandline_wire::ErrorCode;
 
 use crate::admin::manage::creation::{self, Shape};

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use strandline_client::Error;
-use strandline_node::cursor::Cursor;
+use strandline_client::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::{Frame, Part, Registry, Resolved, Texts};
 use strandline_search::{Selector, Verdict};

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use strandline_client::cursor::Cursor;
 use strandline_client::{Client, Router};
-use strandline_node::cursor::Cursor;
 use strandline_records::Record;
 use strandline_search::KeyForm;
 use strandline_types::Offset;

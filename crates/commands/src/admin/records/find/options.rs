@@ -7,8 +7,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use clap::Args;
 use strandline_env::Clock;
-use strandline_node::registry_login;
-use strandline_schemas::{Registry, RegistryAddress};
+use strandline_schemas::{Registry, RegistryAddress, registry_login};
 use strandline_search::{Criteria, Header, KeyEncoding, Selector, has_padded_key};
 
 use crate::admin::connect::{choose, report_unused};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strandline_node::search::ScanReport;
+use strandline_calls::search::ScanReport;
 use strandline_search::{Indexer, Selector};
 
 /// A topic's scan is slow once it takes this long, or reaches this size.
