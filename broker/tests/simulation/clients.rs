@@ -1,5 +1,6 @@
 //! The workload. Its clients send raw requests, so they see each error and share no routing with the product.
 
+pub(crate) mod chores;
 pub(crate) mod client;
 mod consumer;
 mod job;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
+use crate::mix::Mix;
 use crate::oracle::ledger::Ledger;
 use crate::oracle::progress::{Commits, Deliveries};
 use crate::oracle::topics::Place;
@@ -24,8 +26,8 @@ pub(crate) use job::{JOB_PLACE, JOBS};
 pub(crate) use {consumer::committed, queue::QUEUE_PLACE};
 
 /// What all clients know.
-#[derive(Default)]
 pub(crate) struct Workload {
+    pub(crate) mix: Mix,
     pub(crate) ledger: RefCell<Ledger>,
     pub(crate) commits: RefCell<Commits>,
     pub(crate) deliveries: RefCell<Deliveries>,
@@ -35,10 +37,27 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
+    pub(crate) fn new(mix: Mix) -> Self {
+        Self {
+            mix,
+            ledger: RefCell::default(),
+            commits: RefCell::default(),
+            deliveries: RefCell::default(),
+            disasters: Cell::new(0),
+            is_ending: Cell::new(false),
+        }
+    }
+
     /// Writes until [`Workload::is_ending`].
     pub(crate) async fn produce(&self) {
         let plain = join_all(Place::all().map(|place| producer::produce(self, place)));
-        tokio::join!(plain, join_all(JOBS.map(|job| job.run(self))));
+        let jobs = join_all(JOBS.map(|job| job.run(self)));
+        tokio::join!(
+            plain,
+            jobs,
+            chores::upload(self),
+            chores::move_leaders(self)
+        );
     }
 
     /// Never returns.

@@ -13,6 +13,7 @@ use strandline_config::testing::broker_config;
 use strandline_env::{Clock, Shutdown};
 use tokio::sync::Mutex;
 
+use crate::mix::Mix;
 use crate::world::disk::Disk;
 use crate::world::machine::Machine;
 use crate::world::network::Network;
@@ -27,7 +28,7 @@ const CONTROLLER_PORT: u16 = 9093;
 /// A clean stop waits for other replicas, and for a quorum.
 const STOP_TIME: Duration = Duration::from_mins(10);
 
-/// All other settings have their defaults.
+/// All other settings have their defaults, except those of the [`Mix`].
 const SETTINGS: [&str; 5] = [
     "process.roles=broker,controller",
     // Its library starts threads.
@@ -53,12 +54,18 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    pub(crate) fn new(files: &Path, network: Rc<Network>, store: Arc<FaultyStore>) -> Self {
+    pub(crate) fn new(
+        files: &Path,
+        network: Rc<Network>,
+        store: Arc<FaultyStore>,
+        mix: Mix,
+    ) -> Self {
         let nodes = NODE_IDS.map(|id| {
             let name = NAMES[id as usize - 1];
             let disk = Disk::new(files.join(name));
             Node {
                 id,
+                mix,
                 machine: Machine::new(name, address_of(id), Some(disk), &network),
                 path: StorePath::to(&store),
                 process: Cell::new(None),
@@ -95,6 +102,7 @@ struct Signals {
 
 pub(crate) struct Node {
     id: i32,
+    mix: Mix,
     pub(crate) machine: Rc<Machine>,
     pub(crate) path: StorePath,
     process: Cell<Option<&'static Process>>,
@@ -117,7 +125,8 @@ impl Node {
             format!("strandline.data.dir={}", self.machine.disk().root.display()),
             "strandline.store.url=s3://replaced".to_owned(),
         ];
-        let mut config = broker_config(SETTINGS.map(String::from).into_iter().chain(own)).unwrap();
+        let common = SETTINGS.into_iter().chain(self.mix.settings());
+        let mut config = broker_config(common.map(String::from).chain(own)).unwrap();
         // No setting allows this store.
         config.store_url = "memory:".to_owned();
         config

@@ -8,8 +8,9 @@ use std::ops::Range;
 use futures::future::join_all;
 use tokio::sync::RwLock;
 
-use crate::clients::{Workload, operator};
+use crate::clients::{Workload, chores, operator};
 use crate::cluster::{Cluster, NODE_IDS, Node, address_of};
+use crate::mix::Emphasis;
 use crate::oracle::ledger::Trim;
 use crate::oracle::topics::BRIEF;
 use crate::oracle::transactions::Remains;
@@ -55,7 +56,12 @@ enum Fault {
         node: Option<i32>,
         trouble: Trouble,
     },
+    /// It affects one node or all.
+    Slow {
+        node: Option<i32>,
+    },
     Congestion,
+    ShrinkAndGrow,
     DeleteAndUndelete,
     Trim,
 }
@@ -80,9 +86,22 @@ impl Fault {
             store,
             Self::Congestion,
             Self::Congestion,
+            Self::Slow {
+                node: chance(50).then_some(node),
+            },
+            Self::ShrinkAndGrow,
             Self::DeleteAndUndelete,
             Self::Trim,
         ])
+    }
+
+    fn of_a_link() -> Self {
+        let node = one_of(&NODE_IDS);
+        let cut = Self::CutLink {
+            node,
+            other: node % 3 + 1,
+        };
+        one_of(&[cut, cut, Self::Isolate { node }, Self::Congestion])
     }
 
     fn of_a_disk() -> Self {
@@ -96,6 +115,13 @@ impl Fault {
             ]),
         }
     }
+}
+
+/// Returns this node, or all.
+fn chosen(node: Option<i32>) -> impl Iterator<Item = i32> {
+    NODE_IDS
+        .into_iter()
+        .filter(move |id| node.is_none_or(|node| node == *id))
 }
 
 fn duration_ms() -> Range<u64> {
@@ -112,25 +138,38 @@ pub(crate) struct Faults<'a> {
 
 impl Faults<'_> {
     pub(crate) async fn episode(&self) {
-        if chance(15) {
-            self.disaster(one_of(&[End::PowerCut, End::PowerCut, End::LostLogDisk]))
-                .await;
+        match if chance(75) {
+            self.workload.mix.emphasis
         } else {
-            let first = if chance(50) {
-                Fault::of_a_disk()
-            } else {
-                Fault::harmless()
-            };
-            let others = (0..draw(0..3)).map(|_| Fault::harmless());
-            let faults = std::iter::once(first).chain(others).map(async |fault| {
-                pause(0..8000).await;
-                self.inject(fault).await;
-            });
-            join_all(faults).await;
+            Emphasis::None
+        } {
+            Emphasis::PowerCuts => self.disaster(End::PowerCut).await,
+            Emphasis::LostLogs => self.disaster(End::LostLogDisk).await,
+            Emphasis::Leaders => self.overlap(Fault::of_a_link()).await,
+            Emphasis::Replicas => {
+                let moves = async {
+                    for _ in 0..4 {
+                        self.inject(Fault::ShrinkAndGrow).await;
+                        operator::await_whole().await;
+                    }
+                };
+                self.slow_down(None, moves).await;
+            }
+            Emphasis::None if chance(50) => self.overlap(Fault::of_a_disk()).await,
+            Emphasis::None => self.overlap(Fault::harmless()).await,
         }
         operator::await_whole().await;
         note("the cluster is whole");
         audit::check_trims(self.workload).await;
+    }
+
+    async fn overlap(&self, first: Fault) {
+        let others = (0..draw(0..3)).map(|_| Fault::harmless());
+        let faults = std::iter::once(first).chain(others).map(async |fault| {
+            pause(0..8000).await;
+            self.inject(fault).await;
+        });
+        join_all(faults).await;
     }
 
     async fn inject(&self, fault: Fault) {
@@ -156,6 +195,8 @@ impl Faults<'_> {
             Fault::Isolate { node } => self.separate(node, &NODE_IDS).await,
             Fault::CutLink { node, other } => self.separate(node, &[other]).await,
             Fault::Store { node, trouble } => self.disturb_store(node, trouble).await,
+            Fault::Slow { node } => self.slow_down(node, pause(5000..30_000)).await,
+            Fault::ShrinkAndGrow => chores::shrink_and_grow().await,
             Fault::Congestion => {
                 self.cluster.network.is_congested.set(true);
                 pause(5000..45_000).await;
@@ -198,7 +239,7 @@ impl Faults<'_> {
     }
 
     async fn disaster(&self, end: End) {
-        if chance(50) {
+        if chance(70) {
             self.inject(Fault::Trim).await;
         }
         let remains = if end == End::PowerCut {
@@ -213,7 +254,7 @@ impl Faults<'_> {
         };
         let cut_at = operator::take_cut().await;
         note("a cut");
-        pause(0..20_000).await;
+        pause(0..one_of(&[2000, 20_000, 20_000])).await;
         note(format_args!("a disaster: {end:?}"));
         complaints::note_disaster();
         let rewind = async {
@@ -235,22 +276,34 @@ impl Faults<'_> {
         });
         let network = &self.cluster.network;
         blocks.clone().for_each(|block| network.block(block));
-        pause(duration_ms()).await;
+        // The longer time outlasts the timeouts of the brokers' requests, which then arrive after their retries.
+        pause(if chance(30) {
+            30_000..50_000
+        } else {
+            duration_ms()
+        })
+        .await;
         blocks.for_each(|block| network.unblock(block));
     }
 
     async fn disturb_store(&self, node: Option<i32>, trouble: Trouble) {
         let set = |trouble| {
-            for id in NODE_IDS
-                .into_iter()
-                .filter(|id| node.is_none_or(|node| node == *id))
-            {
+            for id in chosen(node) {
                 *self.cluster.node(id).path.trouble.lock() = trouble;
             }
         };
         set(Some(trouble));
         pause(duration_ms()).await;
         set(None);
+    }
+
+    async fn slow_down(&self, node: Option<i32>, until: impl Future<Output = ()>) {
+        let set = |is_slow| {
+            chosen(node).for_each(|id| self.cluster.node(id).machine.is_slow.set(is_slow))
+        };
+        set(true);
+        until.await;
+        set(false);
     }
 
     async fn delete_and_undelete(&self) {

@@ -12,6 +12,7 @@ use tokio::sync::RwLock;
 use crate::clients::{Workload, operator};
 use crate::cluster::{Cluster, Node};
 use crate::faults::Faults;
+use crate::mix::Mix;
 use crate::oracle::audit::audit;
 use crate::trace::note;
 use crate::world::machine::Machine;
@@ -28,12 +29,14 @@ pub(crate) fn run(files: &Path) {
     let (network, carry) = Network::new();
     let store = FaultyStore::in_memory();
     let machine = Machine::new("client", Ipv4Addr::new(10, 0, 1, 1).into(), None, &network);
-    let cluster = Cluster::new(files, network, Arc::clone(&store));
+    let mix = Mix::draw();
+    note(format_args!("{mix:?}"));
+    let cluster = Cluster::new(files, network, Arc::clone(&store), mix);
     let is_done = Rc::new(Cell::new(false));
     let done = Rc::clone(&is_done);
     Process::start(&machine, store, async move {
         tokio::task::spawn_local(carry);
-        Box::pin(live(&cluster)).await;
+        Box::pin(live(&cluster, mix)).await;
         done.set(true);
     });
     scheduler::run(|| is_done.get());
@@ -44,10 +47,10 @@ fn count_threads() -> usize {
     std::fs::read_dir("/proc/self/task").unwrap().count()
 }
 
-async fn live(cluster: &Cluster) {
+async fn live(cluster: &Cluster, mix: Mix) {
     cluster.nodes().for_each(Node::start);
     operator::set_up().await;
-    let workload = &Workload::default();
+    let workload = &Workload::new(mix);
     let calendar = &RwLock::new(());
     let faults = Faults {
         cluster,

@@ -13,6 +13,7 @@ mod clients;
 mod cluster;
 mod faults;
 mod history;
+mod mix;
 mod oracle;
 mod trace;
 mod world;

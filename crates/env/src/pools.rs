@@ -145,8 +145,11 @@ impl Pool {
             // The caller may have stopped waiting.
             let _ = reply.send(outcome.map_err(|payload| panicked(name, payload.as_ref())));
         });
+        simulation::change_thread().await;
         self.enqueue(job).await?;
-        result.await.unwrap_or(Err(PoolError::Stopped(name)))
+        let result = result.await.unwrap_or(Err(PoolError::Stopped(name)));
+        simulation::change_thread().await;
+        result
     }
 
     /// Polls `future` on the pool's threads, with one job per poll. It has no thread while it waits.

@@ -9,10 +9,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::rc::Rc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 
+use crate::clock::Clock;
 use crate::disk_space::DiskSpace;
 
 thread_local! {
@@ -45,6 +47,9 @@ pub trait Machine {
 
     /// Returns the space on the machine's disk.
     fn disk_space(&self) -> DiskSpace;
+
+    /// Returns how long the next piece of work waits for its thread.
+    fn thread_delay(&self) -> Duration;
 }
 
 /// A connection that waits to be accepted.
@@ -76,4 +81,12 @@ pub(crate) fn is_active() -> bool {
 pub(crate) fn ask<T>(question: impl FnOnce(&dyn Machine) -> T) -> Option<T> {
     let machine = is_active().then(|| MACHINE.with_borrow(Option::clone))??;
     Some(question(&*machine))
+}
+
+/// Waits while work passes between two threads, so that other work can overtake it. Production waits for nothing.
+pub(crate) async fn change_thread() {
+    if let Some(delay) = ask(|machine| machine.thread_delay()).filter(|delay| !delay.is_zero()) {
+        // The box keeps the timer out of the callers' futures.
+        Box::pin(Clock::system().sleep(delay)).await;
+    }
 }

@@ -17,13 +17,17 @@ use crate::oracle::topics::{EVENTS, Place, ROWS, STATE};
 use crate::oracle::transactions::Outcome;
 use crate::world::{chance, draw, one_of, pause};
 
-pub(crate) const JOBS: [Job; 2] = [
+pub(crate) const JOBS: [Job; 3] = [
     Job {
         name: "job",
         bumps_epoch: true,
     },
     Job {
         name: "older-job",
+        bumps_epoch: false,
+    },
+    Job {
+        name: "third-job",
         bumps_epoch: false,
     },
 ];
@@ -135,8 +139,13 @@ impl Instance<'_> {
                         (error.is_retriable() || error == ErrorCode::ConcurrentTransactions)
                             .then_some(())?;
                     }
-                    // Without a new epoch, the request could still arrive during the next transaction.
-                    None => self.job.bumps_epoch.then_some(())?,
+                    // Without a new epoch, the request could still arrive during the next transaction. A disaster
+                    // ends all connections, and fences the producer.
+                    None => {
+                        let had_disaster = self.producer.workload.disasters.get()
+                            > self.producer.earlier_disasters;
+                        (self.job.bumps_epoch || had_disaster).then_some(())?;
+                    }
                 }
             }
             client.back_off().await;

@@ -27,7 +27,8 @@ pub(super) async fn produce(workload: &Workload, place: Place) {
     while workload.continues_after(0..500).await {
         if producer.init().await.is_some() {
             // Now and then, a partition is quiet for longer than the interval of the cuts.
-            let pause_ms = || if chance(3) { 0..60_000 } else { 0..3000 };
+            let percent = if workload.mix.is_quiet { 50 } else { 3 };
+            let pause_ms = || if chance(percent) { 0..60_000 } else { 0..3000 };
             while producer.write(place, None).await.is_some()
                 && workload.continues_after(pause_ms()).await
             {}
@@ -49,7 +50,7 @@ pub(super) struct Producer<'a> {
     produce_version: i16,
     sequences: BTreeMap<Place, i32>,
     /// The number of disasters before this producer got its id.
-    earlier_disasters: u32,
+    pub(super) earlier_disasters: u32,
 }
 
 impl<'a> Producer<'a> {
@@ -97,7 +98,11 @@ impl<'a> Producer<'a> {
     pub(super) async fn write(&mut self, place: Place, transaction: Option<usize>) -> Option<()> {
         let began = system::wall_time();
         let count = one_of(&[1, 1, 2, 3]);
+        let is_new = self.workload.ledger.borrow().known_end(place) == 0;
         let mut batches = VecDeque::from_iter((0..count).map(|_| self.batch(place, transaction)));
+        if is_new && let Some(second) = batches.get(1) {
+            self.overtake(place, second).await?;
+        }
         while system::wall_time() - began < DELIVERY_TIME {
             match self.send(place, &mut batches).await {
                 _ if batches.is_empty() => return Some(()),
@@ -115,6 +120,24 @@ impl<'a> Producer<'a> {
             }
         }
         None
+    }
+
+    /// Sends a batch before its predecessor, as a client does whose first request went to a broker that did not
+    /// know the new partition yet. Returns `None` if it may be stored, because Kafka accepts any first sequence
+    /// of a producer in a partition with records (P-55).
+    async fn overtake(&self, place: Place, second: &Batch) -> Option<()> {
+        let mut client = Client::default();
+        let leader = client.leader(place).await?;
+        let response = client
+            .call(leader, self.produce_version, &second.request)
+            .await?;
+        let partition = &response.responses[0].partition_responses[0];
+        assert!(
+            partition.error_code != 0 || partition.base_offset > 0,
+            "out of order: {place:?} begins with a producer's second batch"
+        );
+        let error = ErrorCode::from_code(partition.error_code);
+        (error == Some(ErrorCode::NotEnoughReplicas)).then_some(())
     }
 
     fn batch(&mut self, place: Place, transaction: Option<usize>) -> Batch {

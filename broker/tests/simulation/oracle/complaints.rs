@@ -22,6 +22,8 @@ const AFTER_DISASTERS: [&str; 3] = [
     "the partition is not restored from the bucket yet",
     "the new leader lacks committed records",
 ];
+/// No history gives a reason for these warnings.
+const FALSE_ALARMS: [&str; 1] = ["a restored backup?"];
 
 thread_local! {
     static HAD_DISASTER: Cell<bool> = const { Cell::new(false) };
@@ -35,7 +37,8 @@ pub(crate) struct Complaints;
 
 impl<S: Subscriber> Layer<S> for Complaints {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        if *event.metadata().level() != Level::ERROR {
+        let level = *event.metadata().level();
+        if level > Level::WARN {
             return;
         }
         let mut line = String::new();
@@ -44,6 +47,10 @@ impl<S: Subscriber> Layer<S> for Complaints {
         });
         let is_in = |texts: &[&str]| texts.iter().any(|text| line.contains(text));
         let is_explained = is_in(&AFTER_FAULTS) || HAD_DISASTER.get() && is_in(&AFTER_DISASTERS);
-        assert!(is_explained, "unexplained error:{line}");
+        assert!(
+            level == Level::WARN || is_explained,
+            "unexplained error:{line}"
+        );
+        assert!(!is_in(&FALSE_ALARMS), "false alarm:{line}");
     }
 }

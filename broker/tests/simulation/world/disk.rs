@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use strandline_env::DiskSpace;
 
-use super::{chance, draw, system};
+use super::{chance, draw, one_of, system};
 
 type Entries = BTreeMap<OsString, Entry>;
 
@@ -106,7 +106,7 @@ impl Disk {
         let power_cut = PowerCut {
             flushed: &self.flushed.take(),
             cached: &Contents::of_tree(&self.root),
-            written_back_percent: draw(0..100),
+            written_back_percent: draw(0..one_of(&[1, 100])),
         };
         power_cut.restore_folder(&self.root, self.root.metadata().unwrap().ino());
         self.flush_all();

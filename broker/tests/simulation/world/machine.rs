@@ -6,6 +6,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::net::UnixStream;
 use std::rc::Rc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use strandline_env::DiskSpace;
@@ -15,6 +16,7 @@ use tokio::sync::mpsc;
 
 use super::disk::Disk;
 use super::network::{Endpoint, Network};
+use super::{chance, draw, one_of};
 
 pub(crate) struct Machine {
     pub(crate) name: &'static str,
@@ -23,6 +25,8 @@ pub(crate) struct Machine {
     disk: Option<Disk>,
     network: Rc<Network>,
     boots: Cell<u64>,
+    /// Its threads wait for the disk or for a processor.
+    pub(crate) is_slow: Cell<bool>,
 }
 
 impl Machine {
@@ -38,6 +42,7 @@ impl Machine {
             disk,
             network: Rc::clone(network),
             boots: Cell::new(0),
+            is_slow: Cell::new(false),
         })
     }
 
@@ -114,5 +119,13 @@ impl simulation::Machine for Attached {
 
     fn disk_space(&self) -> DiskSpace {
         Disk::SPACE
+    }
+
+    fn thread_delay(&self) -> Duration {
+        Duration::from_millis(match self.machine.is_slow.get() {
+            true if chance(50) => draw(0..one_of(&[20, 200, 1500])),
+            false if chance(3) => draw(0..20),
+            _ => 0,
+        })
     }
 }

@@ -17,6 +17,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{chance, one_of, pause, system};
 
+/// Congestion delays a packet by at most this time.
+pub(crate) const MAX_DELAY_MS: u64 = 40_000;
 const BACKLOG: usize = 1024;
 /// TCP gives up bytes that it could not deliver for this long.
 const RETRANSMISSION_TIME: Duration = Duration::from_mins(15);
@@ -134,7 +136,7 @@ impl Network {
             if chance(20) {
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
-            pause(0..one_of(&[200, 3000, 40_000])).await;
+            pause(0..one_of(&[200, 3000, MAX_DELAY_MS])).await;
         }
         let is_open = |all: &Vec<Block>| !all.iter().any(|block| block.separates(from, to));
         self.blocks.subscribe().wait_for(is_open).await.unwrap();

@@ -53,7 +53,10 @@ impl Steps {
             IDLE_ROUNDS.set(0);
             match self.step() {
                 Some(Next::Step) => tokio::task::yield_now().await,
-                Some(Next::Wait(until)) => self.wait(&clock, &wakeup, until).await,
+                Some(Next::Wait(until)) => {
+                    self.wait(&clock, &wakeup, until).await;
+                    simulation::change_thread().await;
+                }
                 Some(Next::End) | None => return,
             }
         }
