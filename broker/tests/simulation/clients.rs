@@ -14,12 +14,13 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_types::Offset;
 
 use crate::mix::Mix;
 use crate::oracle::ledger::Ledger;
 use crate::oracle::progress::{Commits, Deliveries};
-use crate::oracle::topics::Place;
-use crate::oracle::transactions::Remains;
+use crate::oracle::topics::{Place, ROWS};
+use crate::oracle::transactions::{Outcome, Remains};
 use crate::world::pause;
 
 pub(crate) use job::{JOB_PLACE, JOBS};
@@ -75,10 +76,25 @@ impl Workload {
         !self.is_ending.get()
     }
 
-    /// Prepares for the loss of everything after the cut that was asked for at `cut_at`.
-    pub(crate) fn rewind(&self, cut_at: Duration, remains: Remains) {
+    /// Prepares for the loss of everything after the cut that was asked for at `cut_at`. Queries may have
+    /// counted the table's `rows`, so those must stay.
+    pub(crate) fn rewind(&self, cut_at: Duration, remains: Remains, rows: &[Offset]) {
         self.disasters.update(|count| count + 1);
-        self.ledger.borrow_mut().rewind(cut_at, remains);
+        let mut ledger = self.ledger.borrow_mut();
+        let place = ROWS.place(0);
+        let mut in_table = Vec::from_iter(ledger.log(place));
+        in_table.retain(|(offset, number)| {
+            rows.contains(offset) && ledger.is_committed(&ledger.writes[*number])
+        });
+        ledger.rewind(cut_at, remains);
+        for (offset, number) in in_table {
+            ledger.locate(number, place, offset);
+            if let Some(transaction) = ledger.writes[number].transaction {
+                ledger
+                    .transactions
+                    .decide(transaction, Outcome::Committed, "the table");
+            }
+        }
         self.commits.borrow_mut().rewind();
         self.deliveries.borrow_mut().rewind(cut_at);
     }

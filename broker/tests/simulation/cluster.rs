@@ -7,7 +7,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use prometheus_client::registry::Registry;
 use strandline_bucket::testing::FaultyStore;
+use strandline_bucket::{Bucket, BucketOptions};
 use strandline_config::BrokerConfig;
 use strandline_config::testing::broker_config;
 use strandline_env::{Clock, Shutdown};
@@ -50,7 +52,7 @@ pub(crate) struct Cluster {
     nodes: [Node; 3],
     pub(crate) network: Rc<Network>,
     /// A path without faults.
-    pub(crate) store: Arc<FaultyStore>,
+    pub(crate) bucket: Arc<Bucket>,
 }
 
 impl Cluster {
@@ -76,7 +78,7 @@ impl Cluster {
         Self {
             nodes,
             network,
-            store,
+            bucket: Bucket::over_store(store, BucketOptions::default(), &mut Registry::default()),
         }
     }
 

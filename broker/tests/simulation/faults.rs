@@ -1,7 +1,7 @@
 //! The faults of a history. An *episode* has up to three that overlap, and ends with a whole cluster.
 //!
 //! At most one fault of an episode takes data from a disk, so the cluster must lose nothing. Only a
-//! *disaster* hits all disks, and may take what came after the last cut.
+//! *disaster* hits all replicas of a partition, and may take what came after the last cut.
 
 use std::ops::Range;
 
@@ -101,7 +101,14 @@ impl Fault {
             node,
             other: node % 3 + 1,
         };
-        one_of(&[cut, cut, Self::Isolate { node }, Self::Congestion])
+        one_of(&[
+            cut,
+            cut,
+            cut,
+            Self::Isolate { node },
+            Self::Freeze { node },
+            Self::Congestion,
+        ])
     }
 
     fn of_a_disk() -> Self {
@@ -138,13 +145,23 @@ pub(crate) struct Faults<'a> {
 
 impl Faults<'_> {
     pub(crate) async fn episode(&self) {
-        match if chance(75) {
+        match if chance(85) {
             self.workload.mix.emphasis
         } else {
             Emphasis::None
         } {
-            Emphasis::PowerCuts => self.disaster(End::PowerCut).await,
-            Emphasis::LostLogs => self.disaster(End::LostLogDisk).await,
+            Emphasis::PowerCuts if chance(50) => self.disaster(End::PowerCut, None).await,
+            Emphasis::PowerCuts => {
+                // Only the coordinators lose their tails, and the partitions remember more than they do.
+                let node = one_of(&NODE_IDS);
+                chores::move_transaction_state(&[node]).await;
+                for _ in 0..3 {
+                    self.disaster(End::PowerCut, Some(node)).await;
+                    pause(3000..6000).await;
+                }
+                chores::move_transaction_state(&NODE_IDS).await;
+            }
+            Emphasis::LostLogs => self.disaster(End::LostLogDisk, None).await,
             Emphasis::Leaders => self.overlap(Fault::of_a_link()).await,
             Emphasis::Replicas => {
                 let moves = async {
@@ -185,8 +202,11 @@ impl Faults<'_> {
         }
         note(format_args!("{fault:?}"));
         match fault {
-            Fault::Restart { node, end } => self.restart(self.cluster.node(node), end).await,
-            Fault::RestartAll(end) => self.restart_all(end).await,
+            Fault::Restart { node, end } => {
+                self.restart(self.cluster.node(node), end, duration_ms())
+                    .await
+            }
+            Fault::RestartAll(end) => self.restart_all(None, end, duration_ms).await,
             Fault::Freeze { node } => {
                 self.cluster.node(node).set_frozen(true);
                 pause(duration_ms()).await;
@@ -208,7 +228,7 @@ impl Faults<'_> {
         note(format_args!("the end of {fault:?}"));
     }
 
-    async fn restart(&self, node: &Node, end: End) {
+    async fn restart(&self, node: &Node, end: End, down_ms: Range<u64>) {
         match end {
             End::Stop => node.stop().await,
             _ => node.kill(),
@@ -227,21 +247,19 @@ impl Faults<'_> {
             }
         }
         pause(100..101).await;
-        pause(duration_ms()).await;
+        pause(down_ms).await;
         if end == End::PowerCut {
             self.cluster.network.unblock(silence);
         }
         node.start();
     }
 
-    async fn restart_all(&self, end: End) {
-        join_all(self.cluster.nodes().map(|node| self.restart(node, end))).await;
+    async fn restart_all(&self, node: Option<i32>, end: End, down_ms: fn() -> Range<u64>) {
+        join_all(chosen(node).map(|id| self.restart(self.cluster.node(id), end, down_ms()))).await;
     }
 
-    async fn disaster(&self, end: End) {
-        if chance(70) {
-            self.inject(Fault::Trim).await;
-        }
+    /// It hits one node or all.
+    async fn disaster(&self, end: End, node: Option<i32>) {
         let remains = if end == End::PowerCut {
             Remains::Tails
         } else {
@@ -252,17 +270,34 @@ impl Faults<'_> {
             Remains::Cut => Some(self.calendar.read().await),
             Remains::Tails => None,
         };
+        // The bucket may not know of the operator's last change yet.
+        let outage = Fault::Store {
+            node: None,
+            trouble: Trouble::Outage,
+        };
+        let before = [
+            (70, Fault::Trim),
+            (if end == End::LostLogDisk { 40 } else { 5 }, outage),
+        ];
+        let before = before.into_iter().filter(|(percent, _)| chance(*percent));
+        join_all(before.map(|(_, fault)| self.inject(fault))).await;
         let cut_at = operator::take_cut().await;
         note("a cut");
-        pause(0..one_of(&[2000, 20_000, 20_000])).await;
-        note(format_args!("a disaster: {end:?}"));
+        pause(0..one_of(&[500, 8000, 8000, 20_000])).await;
+        note(format_args!("a disaster: {end:?} of {node:?}"));
         complaints::note_disaster();
         let rewind = async {
             // The last responses are still on their way.
             pause(50..51).await;
-            self.workload.rewind(cut_at, remains);
+            let rows = match remains {
+                Remains::Cut => audit::table_rows(&self.cluster.bucket).await,
+                Remains::Tails => None,
+            };
+            self.workload
+                .rewind(cut_at, remains, &rows.unwrap_or_default());
         };
-        tokio::join!(self.restart_all(end), rewind);
+        let down_ms = || if chance(10) { duration_ms() } else { 0..2000 };
+        tokio::join!(self.restart_all(node, end, down_ms), rewind);
         note("the nodes have started");
         if end == End::LostLogDisk {
             operator::restore().await;
@@ -320,7 +355,7 @@ impl Faults<'_> {
         let place = BRIEF.place(0);
         let end = {
             let mut ledger = self.workload.ledger.borrow_mut();
-            let end = (ledger.known_end(place) - draw(0..20) as i64).max(0);
+            let end = (ledger.known_end(place) - draw(0..one_of(&[2, 20])) as i64).max(0);
             let allowed = ledger.requested_trims.entry(place).or_default();
             *allowed = end.max(*allowed);
             end

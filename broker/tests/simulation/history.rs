@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use strandline_bucket::testing::FaultyStore;
 use tokio::sync::RwLock;
@@ -18,18 +19,19 @@ use crate::trace::note;
 use crate::world::machine::Machine;
 use crate::world::network::Network;
 use crate::world::scheduler::{self, Process};
-use crate::world::{DAY, HOUR, draw, pause, system};
+use crate::world::{DAY, HOUR, draw, one_of, pause, system};
 
-const EPISODES: usize = 4;
+/// No episode begins after this time.
+const FAULTS_TIME: Duration = Duration::from_secs(150);
 const DAYS: u32 = 30;
 
-pub(crate) fn run(files: &Path) {
+pub(crate) fn run(seed: u64, files: &Path) {
     strandline_env::open_file_limit();
     let threads = count_threads();
     let (network, carry) = Network::new();
     let store = FaultyStore::in_memory();
     let machine = Machine::new("client", Ipv4Addr::new(10, 0, 1, 1).into(), None, &network);
-    let mix = Mix::draw();
+    let mix = Mix::of(seed);
     note(format_args!("{mix:?}"));
     let cluster = Cluster::new(files, network, Arc::clone(&store), mix);
     let is_done = Rc::new(Cell::new(false));
@@ -58,8 +60,8 @@ async fn live(cluster: &Cluster, mix: Mix) {
         calendar,
     };
     let episodes = async {
-        for _ in 0..EPISODES {
-            pause(1000..15_000).await;
+        while system::passed() < FAULTS_TIME {
+            pause(1000..one_of(&[3000, 15_000])).await;
             faults.episode().await;
         }
     };

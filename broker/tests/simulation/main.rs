@@ -73,7 +73,7 @@ fn run_history(seed: u64) {
         world::system::simulate(seed, &files);
         let level: Level = variable(LEVEL).parse().unwrap();
         trace::begin(File::create(variable(TRACE)).unwrap(), level);
-        history::run(&files);
+        history::run(seed, &files);
         // The destructors of this thread would need a simulation.
         std::process::exit(0);
     };

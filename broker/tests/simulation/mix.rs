@@ -3,7 +3,7 @@
 //! A rare fault needs several events close together. If each history had a little of everything, they would
 //! hardly ever meet. So each seed chooses a few things, and has them all the time.
 
-use crate::world::{chance, one_of};
+use crate::world::chance;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mix {
@@ -18,7 +18,7 @@ pub(crate) struct Mix {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Emphasis {
-    /// All faults are equally likely.
+    /// Any fault may come.
     None,
     PowerCuts,
     LostLogs,
@@ -29,16 +29,11 @@ pub(crate) enum Emphasis {
 }
 
 impl Mix {
-    pub(crate) fn draw() -> Self {
+    /// Consecutive seeds take turns with the emphases.
+    pub(crate) fn of(seed: u64) -> Self {
         use Emphasis::{Leaders, LostLogs, PowerCuts, Replicas};
-        let emphasis = one_of(&[
-            Emphasis::None,
-            Emphasis::None,
-            PowerCuts,
-            LostLogs,
-            Leaders,
-            Replicas,
-        ]);
+        let all = [Emphasis::None, PowerCuts, LostLogs, Leaders, Replicas];
+        let emphasis = all[seed as usize % all.len()];
         Self {
             emphasis,
             lacks_tail: chance(if emphasis == Replicas { 80 } else { 20 }),

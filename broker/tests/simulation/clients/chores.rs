@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use strandline_calls::commands::StartUpload;
 use strandline_calls::form;
 use strandline_calls::history::Upload;
+use strandline_types::TRANSACTION_STATE_TOPIC;
 use strandline_wire::messages as m;
 use strandline_wire::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -57,20 +58,48 @@ pub(crate) async fn shrink_and_grow() {
     eventually("the third replicas", async || assign(NODE_IDS.len()).await).await;
 }
 
-/// Asks for this number of replicas, in a new order.
+/// Gives the transactions' state these replicas, and waits until it has them.
+pub(crate) async fn move_transaction_state(replicas: &[i32]) {
+    eventually("the replicas of the transactions' state", async || {
+        let topic = Client::default().topic(TRANSACTION_STATE_TOPIC).await?;
+        let mut partitions = topic.partitions.iter();
+        if partitions.all(|it| {
+            it.replica_nodes.len() == replicas.len() && it.isr_nodes.len() == replicas.len()
+        }) {
+            return Some(());
+        }
+        let moves = topic
+            .partitions
+            .iter()
+            .map(|it| reassignment(TRANSACTION_STATE_TOPIC, it.partition_index, replicas));
+        reassign(moves.collect()).await;
+        None
+    })
+    .await;
+}
+
+/// Asks for this number of replicas of each partition, in a new order.
 async fn assign(count: usize) -> Option<()> {
-    let topics = Place::all().map(|place| {
-        let mut replicas = NODE_IDS.map(m::BrokerId);
+    let moves = Place::all().map(|place| {
+        let mut replicas = NODE_IDS;
         replicas.rotate_left(draw(0..3) as usize);
-        let partition = ReassignablePartition::default()
-            .with_partition_index(place.partition)
-            .with_replicas(Some(replicas[..count].to_vec()));
-        ReassignableTopic::default()
-            .with_name(text(place.topic.name).into())
-            .with_partitions(vec![partition])
+        reassignment(place.topic.name, place.partition, &replicas[..count])
     });
+    reassign(moves.collect()).await
+}
+
+fn reassignment(topic: &str, index: i32, replicas: &[i32]) -> ReassignableTopic {
+    let partition = ReassignablePartition::default()
+        .with_partition_index(index)
+        .with_replicas(Some(replicas.iter().copied().map(m::BrokerId).collect()));
+    ReassignableTopic::default()
+        .with_name(text(topic).into())
+        .with_partitions(vec![partition])
+}
+
+async fn reassign(moves: Vec<ReassignableTopic>) -> Option<()> {
     let request = m::AlterPartitionReassignmentsRequest::default()
-        .with_topics(topics.collect())
+        .with_topics(moves)
         .with_timeout_ms(TIMEOUT_MS);
     let response = Client::default().call_any(0, &request).await?;
     succeeded(response.error_code)?;

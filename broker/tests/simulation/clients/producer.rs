@@ -11,12 +11,15 @@ use strandline_wire::{ErrorCode, messages as m};
 
 use super::Workload;
 use super::client::{Client, KeyType, TIMEOUT_MS, succeeded, text};
+use crate::cluster::NODE_IDS;
 use crate::oracle::ledger::{Number, Write};
 use crate::oracle::topics::Place;
-use crate::world::{chance, draw, one_of, system};
+use crate::world::{DAY, chance, draw, one_of, system};
 
 /// A client's default of `delivery.timeout.ms`.
 const DELIVERY_TIME: Duration = Duration::from_mins(2);
+/// The default of `producer.id.expiration.ms`.
+const PRODUCER_LIFE: Duration = DAY;
 
 pub(super) fn draw_key() -> String {
     format!("key-{}", draw(0..12))
@@ -49,6 +52,8 @@ pub(super) struct Producer<'a> {
     transactional_id: Option<&'static str>,
     produce_version: i16,
     sequences: BTreeMap<Place, i32>,
+    /// When the last acknowledged write to each partition began.
+    written_at: BTreeMap<Place, Duration>,
     /// The number of disasters before this producer got its id.
     pub(super) earlier_disasters: u32,
 }
@@ -67,6 +72,7 @@ impl<'a> Producer<'a> {
             transactional_id,
             produce_version,
             sequences: BTreeMap::new(),
+            written_at: BTreeMap::new(),
             earlier_disasters: 0,
         }
     }
@@ -105,12 +111,15 @@ impl<'a> Producer<'a> {
         }
         while system::wall_time() - began < DELIVERY_TIME {
             match self.send(place, &mut batches).await {
-                _ if batches.is_empty() => return Some(()),
+                _ if batches.is_empty() => {
+                    self.written_at.insert(place, began);
+                    return Some(());
+                }
                 Some(error) if !error.is_retriable() => {
                     // It stops librdkafka's producer for good.
                     assert!(
                         error != ErrorCode::OutOfOrderSequenceNumber
-                            || self.workload.disasters.get() > self.earlier_disasters,
+                            || self.may_be_forgotten(place),
                         "out of order: {place:?} refuses the writes {:?}, whose predecessors it has acknowledged",
                         batches[0].numbers
                     );
@@ -120,6 +129,14 @@ impl<'a> Producer<'a> {
             }
         }
         None
+    }
+
+    /// After a producer has expired (P-59), a repeated marker makes the partition expect sequence 0, as in Kafka.
+    fn may_be_forgotten(&self, place: Place) -> bool {
+        let has_expired = (self.written_at.get(&place))
+            .is_some_and(|at| *at + PRODUCER_LIFE <= system::wall_time());
+        self.workload.disasters.get() > self.earlier_disasters
+            || has_expired && self.transactional_id.is_some()
     }
 
     /// Sends a batch before its predecessor, as a client does whose first request went to a broker that did not
@@ -185,7 +202,11 @@ impl<'a> Producer<'a> {
 
     /// Sends all batches once, and removes those before the first failure. Returns its error, if it has one.
     async fn send(&mut self, place: Place, batches: &mut VecDeque<Batch>) -> Option<ErrorCode> {
-        let leader = self.client.leader(place).await?;
+        // A client that has lost its other connections returns to a former leader.
+        let leader = match chance(10) {
+            true => one_of(&NODE_IDS),
+            false => self.client.leader(place).await?,
+        };
         let requests = Vec::from_iter(batches.iter().map(|batch| &batch.request));
         for response in self
             .client

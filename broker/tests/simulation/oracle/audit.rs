@@ -7,8 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::record::Field;
-use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, BucketOptions};
+use strandline_bucket::Bucket;
 use strandline_tiering::{VerifyProgress, verify_bucket};
 use strandline_types::Offset;
 
@@ -48,10 +47,8 @@ pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
         check_job_offset(workload, job.name).await;
     }
     workload.ledger.borrow().check_transactions_are_whole();
-    let store = Arc::clone(&cluster.store);
-    let bucket = Bucket::over_store(store, BucketOptions::default(), &mut Registry::default());
-    await_table(&bucket, &rows).await;
-    verify(&bucket).await;
+    await_table(&cluster.bucket, &rows).await;
+    verify(&cluster.bucket).await;
 }
 
 /// Returns the committed records of a partition, as one replica serves them.
@@ -106,7 +103,7 @@ pub(crate) async fn check_trims(workload: &Workload) {
     }
 }
 
-/// A segment goes with its newest record, which may be a leap or two later than its first.
+/// An object goes with its newest record. A merge may span seven days, and an upload a leap or two.
 async fn await_expiry(workload: &Workload, place: Place) {
     let Some(retention) = place.topic.retention else {
         return;
@@ -115,7 +112,7 @@ async fn await_expiry(workload: &Workload, place: Place) {
         let start = Reader::new(workload).offsets(place).await?.start;
         let ledger = workload.ledger.borrow();
         let mut kept = ledger.log(place).filter(|(offset, _)| *offset >= start);
-        let oldest = system::wall_time() - retention - 10 * DAY;
+        let oldest = system::wall_time() - retention - 13 * DAY;
         kept.all(|(_, number)| ledger.writes[number].time > oldest)
             .then_some(())
     })
@@ -159,13 +156,7 @@ async fn check_job_offset(workload: &Workload, job: &str) {
 /// The table gets each committed record once.
 async fn await_table(bucket: &Bucket, records: &Records) {
     eventually("the table to have the committed records", async || {
-        let mut found = Vec::new();
-        for object in bucket.list("tables/", None).await.unwrap() {
-            if object.key.ends_with(".parquet") {
-                found.extend(offsets_in(bucket.get(&object.key).await.ok()?)?);
-            }
-        }
-        found.sort_unstable();
+        let found = table_rows(bucket).await?;
         tracing::info!(
             found = found.len(),
             expected = records.len(),
@@ -174,6 +165,18 @@ async fn await_table(bucket: &Bucket, records: &Records) {
         found.iter().eq(records.keys()).then_some(())
     })
     .await;
+}
+
+/// Returns the sorted offsets of the table's rows, or `None` during a merge.
+pub(crate) async fn table_rows(bucket: &Bucket) -> Option<Vec<Offset>> {
+    let mut found = Vec::new();
+    for object in bucket.list("tables/", None).await.unwrap() {
+        if object.key.ends_with(".parquet") {
+            found.extend(offsets_in(bucket.get(&object.key).await.ok()?)?);
+        }
+    }
+    found.sort_unstable();
+    Some(found)
 }
 
 /// Returns `None` for the blocker of a merge.

@@ -17,7 +17,9 @@ const AFTER_FAULTS: [&str; 4] = [
     "is_certain=false",
 ];
 /// The loss of records on all disks explains these.
-const AFTER_DISASTERS: [&str; 3] = [
+const AFTER_DISASTERS: [&str; 4] = [
+    // A log that has lost a trim cannot prove that the bucket had its trimmed records, and is set aside.
+    "the local log and the bucket have different records",
     "partitions are offline, because their logs were on disks that are empty",
     "the partition is not restored from the bucket yet",
     "the new leader lacks committed records",
