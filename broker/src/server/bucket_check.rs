@@ -12,7 +12,6 @@ use std::time::Duration;
 use strandline_bucket::{BucketErrorKind, Diagnosis, StoreKind};
 use strandline_config::BrokerConfig;
 use strandline_cut::{CutError, CutStore};
-use strandline_cut_writer;
 use strandline_env::random_uuid;
 use strandline_hosting::completeness;
 use strandline_metadata::{KnownCut, Metadata};

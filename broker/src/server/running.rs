@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_console::Console;
-use strandline_cut_writer;
 use strandline_env::Shutdown;
 use strandline_hosting::repair::bucket_survey;
 use strandline_hosting::tiering::disk_watermark;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_calls;
 use strandline_calls::Refusal;
 use strandline_env::Shutdown;
 use strandline_reports::cost::Statement;

@@ -16,6 +16,9 @@ use strandline_env::DiskSpace;
 
 use super::{chance, draw, one_of, system};
 
+/// The size of a few batches.
+const LAST_BYTES: u64 = 1000;
+
 type Entries = BTreeMap<OsString, Entry>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -155,11 +158,13 @@ impl PowerCut<'_> {
         let cached = self.cached.files.get(&inode);
         let content = self.surviving(self.flushed.files.get(&inode), cached);
         let mut content = content.map_or(&[][..], Vec::as_slice);
-        // An append can be torn anywhere.
-        if let Some(longer) = cached.filter(|cached| cached.starts_with(content) && chance(50)) {
-            content = &longer[..draw(content.len() as u64..longer.len() as u64 + 1) as usize];
+        // An append can be torn anywhere. The kernel writes the oldest pages first, so often only the last ones lack.
+        if let Some(longer) = cached.filter(|cached| cached.starts_with(content) && chance(70)) {
+            let unflushed = (longer.len() - content.len()) as u64;
+            let lost = draw(0..unflushed.min(one_of(&[LAST_BYTES, u64::MAX])) + 1);
+            content = &longer[..longer.len() - lost as usize];
         }
-        if !fs::read(path).is_ok_and(|present| present == content) {
+.is_ok_and(|present| present == content) {
             fs::write(path, content).unwrap();
         }
     }
