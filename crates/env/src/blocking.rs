@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use tokio::task::JoinHandle;
 
+use crate::clock::Clock;
 use crate::simulation;
 
 /// Starts `work` on a thread that may block. It runs even if the handle is dropped.
@@ -19,6 +20,16 @@ where
     match simulation::is_active() {
         true => tokio::spawn(async move { work() }),
         false => tokio::task::spawn_blocking(work),
+    }
+}
+
+/// Waits while work passes between two threads, so that other work can overtake it. Production waits for nothing.
+pub(crate) async fn change_thread() {
+    if let Some(delay) =
+        simulation::ask(|machine| machine.thread_delay()).filter(|delay| !delay.is_zero())
+    {
+        // The box keeps the timer out of the callers' futures.
+        Box::pin(Clock::system().sleep(delay)).await;
     }
 }
 

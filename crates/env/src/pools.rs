@@ -19,6 +19,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
+use crate::blocking::change_thread;
 use crate::clock::Clock;
 use crate::panic::message;
 use crate::{simulation, spawn_blocking};
@@ -145,10 +146,10 @@ impl Pool {
             // The caller may have stopped waiting.
             let _ = reply.send(outcome.map_err(|payload| panicked(name, payload.as_ref())));
         });
-        simulation::change_thread().await;
+        change_thread().await;
         self.enqueue(job).await?;
         let result = result.await.unwrap_or(Err(PoolError::Stopped(name)));
-        simulation::change_thread().await;
+        change_thread().await;
         result
     }
 

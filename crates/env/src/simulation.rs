@@ -14,7 +14,6 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 
-use crate::clock::Clock;
 use crate::disk_space::DiskSpace;
 
 thread_local! {
@@ -81,12 +80,4 @@ pub(crate) fn is_active() -> bool {
 pub(crate) fn ask<T>(question: impl FnOnce(&dyn Machine) -> T) -> Option<T> {
     let machine = is_active().then(|| MACHINE.with_borrow(Option::clone))??;
     Some(question(&*machine))
-}
-
-/// Waits while work passes between two threads, so that other work can overtake it. Production waits for nothing.
-pub(crate) async fn change_thread() {
-    if let Some(delay) = ask(|machine| machine.thread_delay()).filter(|delay| !delay.is_zero()) {
-        // The box keeps the timer out of the callers' futures.
-        Box::pin(Clock::system().sleep(delay)).await;
-    }
 }

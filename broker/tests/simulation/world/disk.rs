@@ -164,7 +164,7 @@ impl PowerCut<'_> {
             let lost = draw(0..unflushed.min(one_of(&[LAST_BYTES, u64::MAX])) + 1);
             content = &longer[..longer.len() - lost as usize];
         }
-.is_ok_and(|present| present == content) {
+        if !fs::read(path).is_ok_and(|present| present == content) {
             fs::write(path, content).unwrap();
         }
     }

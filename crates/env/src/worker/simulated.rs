@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::wakeup::{Next, Wakeup};
+use crate::blocking::change_thread;
 use crate::clock::Clock;
 use crate::simulation;
 use crate::tasks::spawn;
@@ -55,7 +56,7 @@ impl Steps {
                 Some(Next::Step) => tokio::task::yield_now().await,
                 Some(Next::Wait(until)) => {
                     self.wait(&clock, &wakeup, until).await;
-                    simulation::change_thread().await;
+                    change_thread().await;
                 }
                 Some(Next::End) | None => return,
             }
