@@ -5,14 +5,14 @@
 ///
 /// ```
 /// # use prometheus_client::metrics::counter::Counter;
-/// crate::metric_set! {
+/// strandline_telemetry::metric_set! {
 ///     /// The metrics of a cache.
 ///     struct CacheMetrics {
 ///         /// Reads that found their chunk.
 ///         hits: Counter = "strandline_hits_total",
 ///     }
 /// }
-/// let registry = crate::MetricsRegistry::new();
+/// let registry = strandline_telemetry::MetricsRegistry::new();
 /// CacheMetrics::register(&registry).hits.inc();
 /// let text = registry.encode().unwrap();
 /// assert!(text.contains("# HELP strandline_hits Reads that found their chunk.\n"));
