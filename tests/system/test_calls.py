@@ -416,6 +416,7 @@ def test_every_call_is_documented_and_tested():
         *(ROOT / "broker/src").rglob("*.rs"),
         *(ROOT / "crates/reports/src").rglob("*.rs"),
         ROOT / "crates/calls/src/commands.rs",
+        ROOT / "crates/cut-writer/src/messages.rs",
     ]
     defined = re.findall(r'^    pub\S* .+ -> .+, "(\w+)";$', "".join(file.read_text() for file in files), re.MULTILINE)
     served = [name for name in defined if name != "import"]
