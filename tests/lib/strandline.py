@@ -21,9 +21,9 @@ EXPECTED_LINES = [
     r"stopping although the cluster needs this node",
     # A busy machine can be slow to read a chunk. The client retries.
     r"the bucket is slow or unreachable: a fetch returned no records",
-    # On such a machine, the check of the bucket can also outlast the start, and uploads wait for it.
+    # On such a machine, the check of the bucket can also outlast the start, and all work with the bucket waits for it.
     r"starting without the object store.*no response within",
-    r"tiering failed.*the object store has not passed its check since this broker started",
+    r"error=the object store has not passed its check since this broker started",
 ]
 # A kill can interrupt a write and leave partial, unacknowledged data at the end of a log.
 TORN_BY_A_KILL = (

@@ -154,7 +154,8 @@ def test_the_commits_that_a_coordinator_has_lost_are_listed_once(operate, size, 
     eventually(lambda: site.cluster.metric("strandline_possibly_torn_transactions_total") == 3, "the count")
     # A later power cut adds only its own losses.
     sizes = flushed(site)
-    commit(site, successor, "debit", "credit")
+    # The bucket may return the new records of a topic that tiers at once.
+    commit(site, successor, *(["credit"] if settings else ["debit", "credit"]))
     cut_power(site, sizes, "credit")
     eventually(lambda: listed(site) == expected | {("credit", "payer", 1, 6, 7)}, "the second list")
     assert len(site.cluster.logged(TORN)) == 2

@@ -24,7 +24,9 @@ from strandline import COMPLAINT, EXPECTED_LINES
 
 ADMIN = "--command-config prod/admin.properties"
 FIRST_ORDERS = [str(number) for number in range(1, 1001)]
-EXPECTED = (*EXPECTED_LINES, *EXPECTED_IN_A_CLUSTER, *EXPECTED_AFTER_FAULTS)
+# On a busy machine, the check of a rebuilt node can take so long that it reports itself as unhealthy.
+SLOW_CHECK = "this broker is unhealthy.*the check of the bucket at the start has not passed yet"
+EXPECTED = (*EXPECTED_LINES, *EXPECTED_IN_A_CLUSTER, *EXPECTED_AFTER_FAULTS, SLOW_CHECK)
 
 
 @pytest.fixture

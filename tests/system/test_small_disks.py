@@ -35,9 +35,16 @@ def start(store, operate):
             for number, disk in site.disks.items():
                 site.nodes[number].settings["strandline.data.dir"] = disk.path
             stack.callback(site.kill)
-            return site.start()
+            await_store(site.start())
+            return site
 
         yield started
+
+
+def await_store(site):
+    """On a busy machine, a broker starts before its bucket has passed the check. Until then, nothing frees its disk."""
+    logged = site.cluster.logged
+    eventually(lambda: len(logged("and passed its check")) >= len(logged("starting without the object store")), "the bucket")
 
 
 def assert_never_refused(site, topic, members=1):
@@ -103,6 +110,7 @@ def test_a_cut_does_not_compete_with_a_backlog(start, store):
 def test_the_disk_cache_leaves_half_of_the_disk_to_the_logs(start):
     site = start(64)
     site.edit_files({"strandline.cache.disk.bytes": 1 << 30})
+    await_store(site)
     topic = BulkTopic.create(site, "history", 1)
     topic.send(70)
     assert_never_refused(site, topic)
