@@ -23,12 +23,20 @@ struct Decided {
     partitions: Vec<TopicPartition>,
 }
 
+/// Tells a record from its retry, which a coordinator appends if the first write has timed out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Transition {
+    state: TransactionState,
+    epoch: ProducerEpoch,
+    start_ms: i64,
+}
+
 /// The decided transactions of some partitions.
 #[derive(Debug, Default)]
 pub struct History {
     wanted: BTreeSet<TopicPartition>,
-    /// Each producer's transactional id, whether its last record is a decision, and its transactions.
-    producers: HashMap<ProducerId, (String, bool, Vec<Decided>)>,
+    /// Each producer's transactional id, its last record, and its transactions.
+    producers: HashMap<ProducerId, (String, Option<Transition>, Vec<Decided>)>,
     /// No record is missing from this time on.
     whole_since_ms: i64,
 }
@@ -52,12 +60,21 @@ impl History {
 
     /// Adds the next record.
     pub fn feed(&mut self, id: &str, transaction: &Transaction) {
-        let new = || (id.to_owned(), false, Vec::new());
-        let (_, is_prepared, all) = self
+        let new = || (id.to_owned(), None, Vec::new());
+        let (_, last, all) = self
             .producers
             .entry(transaction.producer.id)
             .or_insert_with(new);
-        let was_prepared = std::mem::replace(is_prepared, transaction.state.is_prepared());
+        let transition = Transition {
+            state: transaction.state,
+            epoch: transaction.producer.epoch,
+            start_ms: transaction.start_ms,
+        };
+        let previous = last.replace(transition);
+        if previous == Some(transition) {
+            return;
+        }
+        let was_prepared = previous.is_some_and(|previous| previous.state.is_prepared());
         let is_complete = transaction.state.is_complete();
         if is_complete && was_prepared {
             let last = all.last_mut().filter(|last| last.ended_ms == i64::MAX);
@@ -225,6 +242,29 @@ mod tests {
         let mut open = open();
         evidence(&mut open);
         history.outcome(&[partition()], &open)
+    }
+
+    // H-10
+    #[test]
+    fn a_repeated_completion_does_not_commit_a_transaction_of_another_partition() {
+        let mut history = History::of([partition()].into());
+        let mut elsewhere = Transaction::unused(7, 1_000, 60);
+        elsewhere.producer.epoch = 0;
+        elsewhere.start_ms = 10;
+        elsewhere.client_version = TransactionVersion::V0;
+        elsewhere.state = TransactionState::PrepareCommit;
+        history.feed("app", &elsewhere);
+        for completed_ms in [70, 80] {
+            history.feed("app", &crate::decide::complete(&elsewhere, completed_ms));
+        }
+        let mut aborted = elsewhere;
+        aborted.start_ms = 110;
+        aborted.last_update_ms = 160;
+        aborted.state = TransactionState::PrepareAbort;
+        aborted.partitions.insert(partition());
+        history.feed("app", &aborted);
+        let found = outcome(&history, |open| open.previous_marker_ms = Some(5));
+        assert_eq!(found, Some(Outcome::Aborted));
     }
 
     #[test]
