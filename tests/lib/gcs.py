@@ -10,6 +10,7 @@ import itertools
 import json
 import multiprocessing
 import re
+import signal
 import ssl
 import sys
 import threading
@@ -32,6 +33,9 @@ KMS_HEADER, KMS_KEY = "x-goog-encryption-kms-key-name", "projects/p/locations/l/
 CONDITION = "x-goog-if-generation-match"
 PAGE_ENTRIES, MIN_PART_BYTES = 7, 5 << 20
 DIGESTS = {"crc32c": lambda data: crc32c(data).to_bytes(4, "big"), "md5": lambda data: hashlib.md5(data).digest()}
+# A thread would wait for the interpreter lock while the test is busy. A fork would inherit earlier tests' connections
+# of DuckDB without their threads, and crash when it collects one as garbage.
+PROCESSES = multiprocessing.get_context("spawn")
 
 Object = namedtuple("Object", "data generation time")
 Upload = namedtuple("Upload", "key time parts")
@@ -39,28 +43,26 @@ Request = namedtuple("Request", "key query headers body")
 
 
 class Gcs:
-    def __init__(self, tls=True, bucket_settings=None):
-        """`bucket_settings` are fields of the bucket's resource: cloud.google.com/storage/docs/json_api/v1/buckets."""
-        self.bucket_settings = bucket_settings or {}
-        self.transport, self._unchecked = Transport(tls), multiprocessing.RawValue("q", 0)
+    def __init__(self, tls=True, bucket_settings=None, flaws=None):
+        """`bucket_settings` are fields of the bucket's resource: cloud.google.com/storage/docs/json_api/v1/buckets.
+
+        `flaws` has a function for some operations of `Store`, which gets the store and each request first.
+        """
+        self.bucket_settings, self.flaws = bucket_settings or {}, flaws or {}
+        self.transport, self._unchecked = Transport(tls), PROCESSES.RawValue("q", 0)
 
     def __enter__(self):
-        def serve():
-            die_with_parent()
-            threading.Thread(target=metadata.serve_forever, daemon=True).start()
-            server.serve_forever()
-
-        # A thread would have to wait for the interpreter lock while the test is busy.
-        with Server(("127.0.0.1", 0), Handler) as server, Server(("127.0.0.1", 0), Handler) as metadata:
-            server.store, server.lock = Store(self._unchecked, self.bucket_settings), threading.Lock()
-            metadata.store, metadata.lock = Metadata(), threading.Lock()
-            if certificate := self.transport.certificate:
-                # Each connection's own thread does the handshake, so that a slow client delays no other.
-                server.socket = certificate.server.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-            self.endpoint = f"{self.transport.scheme}://127.0.0.1:{server.server_port}"
-            self.metadata_address = f"127.0.0.1:{metadata.server_port}"
-            self.process = multiprocessing.get_context("fork").Process(target=serve, daemon=True)
-            self.process.start()
+        ports, child_end = PROCESSES.Pipe(duplex=False)
+        certificate = self.transport.certificate
+        key_files = certificate and (certificate.chain, certificate.key)
+        arguments = (child_end, key_files, self._unchecked, self.bucket_settings, self.flaws)
+        self.process = PROCESSES.Process(target=serve, args=arguments, daemon=True)
+        with ports:
+            with child_end:
+                self.process.start()
+            port, metadata_port = ports.recv()
+        self.endpoint = f"{self.transport.scheme}://127.0.0.1:{port}"
+        self.metadata_address = f"127.0.0.1:{metadata_port}"
         return self
 
     def __exit__(self, *_):
@@ -89,6 +91,30 @@ class Gcs:
     def uploads_without_checksum(self) -> int:
         """Returns how many objects and parts have arrived without a checksum. Copies have no body, and do not count."""
         return self._unchecked.value
+
+
+def serve(ports, key_files, unchecked, bucket_settings, flaws):
+    """Runs in the emulator's process, and sends the ports of its two servers once they listen."""
+    die_with_parent()
+    # Ctrl-C reaches this process too, but its parent ends it.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    for name, flaw in flaws.items():
+        setattr(Store, name, flawed(getattr(Store, name), flaw))
+    server, metadata = Server(("127.0.0.1", 0), Handler), Server(("127.0.0.1", 0), Handler)
+    server.store, server.lock = Store(unchecked, bucket_settings), threading.Lock()
+    metadata.store, metadata.lock = Metadata(), threading.Lock()
+    if key_files:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*key_files)
+        # Each connection's own thread does the handshake, so that a slow client delays no other.
+        server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    threading.Thread(target=metadata.serve_forever, daemon=True).start()
+    ports.send((server.server_port, metadata.server_port))
+    server.serve_forever()
+
+
+def flawed(operation, flaw):
+    return lambda store, request: flaw(store, request) or operation(store, request)
 
 
 class Rejected(Exception):

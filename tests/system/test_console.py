@@ -307,17 +307,17 @@ def test_traffic_is_shown_for_the_cluster_a_broker_and_a_topic(tab, data, shared
 
     tab.go("traffic")
     expect_traffic()
-    expect(tab.rows("Busiest topics", "visits")).to_contain_text("B/s")
+
+    def route_of_topic():
+        data.write("visits", [{"value": f"visit {each}"} for each in range(200)])
+        expect(tab.rows("Busiest topics", "visits")).to_contain_text("B/s", timeout=5000)
+        return tab.link("visits").get_attribute("href", timeout=5000).removeprefix("#/")
+
+    route = eventually(route_of_topic, "the topic's link")
     expect(tab.card("Bytes per second")).to_contain_text(re.compile("In .*B/s.*Out .*B/s"))
     tab.audit("traffic")
-
-    def opens_topic():
-        # A topic leaves the list when its traffic ends, which a slow audit outlasts.
-        data.write("visits", [{"value": "visit"}])
-        tab.link("visits").click(timeout=5000)
-        return True
-
-    eventually(opens_topic, "the topic's link")
+    # A topic leaves the list when its traffic ends, which a slow audit outlasts.
+    tab.go(route)
     tab.button(f"Broker {leader}").click()
     tab.button("Hour").click()
     tab.page.reload()

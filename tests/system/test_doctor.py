@@ -156,10 +156,8 @@ def receive_slowly(store, request):
         ("put", receive_slowly, "warning throughput", ""),
     ],
 )
-def test_a_flaw_of_the_store_is_found(monkeypatch, operation, fault, finding, text):
-    right = getattr(emulator.Store, operation)
-    monkeypatch.setattr(emulator.Store, operation, lambda store, request: fault(store, request) or right(store, request))
-    with emulator.Gcs() as server:
+def test_a_flaw_of_the_store_is_found(operation, fault, finding, text):
+    with emulator.Gcs(flaws={operation: fault}) as server:
         assert_finds(doctor(server.settings(), server.environment()), finding, text)
         assert b"<Key>" not in server.request("GET", "/strandline?list-type=2")[1]
 
