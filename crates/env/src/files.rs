@@ -45,15 +45,20 @@ impl Draft {
     pub fn write(path: PathBuf, content: &[u8], readers: Readers) -> io::Result<Self> {
         let mode = match readers {
             Readers::Owner => 0o600,
-            Readers::All => 0o666,
+            Readers::All => 0o644,
         };
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(true);
+        let file = options.mode(mode).open(&path)?;
         let is_renamed = false;
         let name = DraftName { path, is_renamed };
-        let file = options.mode(mode).open(&name.path)?;
         (&file).write_all(content)?;
         Ok(Self { file, name })
+    }
+
+    /// Returns the open draft.
+    pub fn file(&self) -> &File {
+        &self.file
     }
 
     /// Flushes the content. Otherwise a power cut after the rename can leave an empty file.
@@ -95,7 +100,13 @@ pub fn create_folders(path: &Path) -> io::Result<()> {
 /// Flushes the directory that has the entry `path`.
 pub fn flush_parent(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| *parent != Path::new(""));
-    flush_path(parent.unwrap_or(Path::new(".")))
+    match File::open(parent.unwrap_or(Path::new("."))) {
+        // A process may be allowed to add entries to a directory that it cannot read.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            flush_file_system(&File::open(path)?)
+        }
+        parent => flush(&parent?),
+    }
 }
 
 /// Opens a file or a directory, and flushes it.
@@ -153,5 +164,14 @@ mod tests {
         fs::create_dir(&taken).unwrap();
         assert!(replace(&taken, b"new", Readers::All).is_err());
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+    }
+
+    #[test]
+    fn a_draft_that_cannot_be_opened_removes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("link");
+        std::os::unix::fs::symlink("absent/file", &link).unwrap();
+        assert!(Draft::write(link.clone(), b"", Readers::All).is_err());
+        assert!(link.is_symlink());
     }
 }

@@ -11,7 +11,7 @@ use std::path::Path;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::{ReadWriteFlags, preadv2};
-use strandline_env::files;
+use strandline_env::files::{self, Draft, Readers};
 
 use crate::error::LogError;
 #[cfg(test)]
@@ -263,16 +263,21 @@ pub(crate) fn read_without_caching(
 /// Replaces a file atomically through a temporary file. With `sync`, the replacement is also atomic
 /// across a power loss.
 pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<(), LogError> {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".tmp");
-    let temporary = path.with_file_name(name);
+    let name = path.with_added_extension("tmp");
     let fail = |operation| move |e| LogError::io(operation, path, e);
-    let file = create(&temporary).map_err(fail("create"))?;
-    write_all_at(&file, content, 0).map_err(fail("write"))?;
+    #[cfg(test)]
+    (handles::check(&name).and_then(|()| full_disk::check(&name))).map_err(fail("write"))?;
+    let draft = Draft::write(name.clone(), content, Readers::All).map_err(fail("write"))?;
+    #[cfg(test)]
+    journal::created(&name, draft.file());
+    #[cfg(test)]
+    journal::wrote(draft.file(), 0, content);
     if sync {
-        sync_data(&file).map_err(fail("flush"))?;
+        sync_data(draft.file()).map_err(fail("flush"))?;
     }
-    rename(&temporary, path).map_err(fail("rename"))?;
+    draft.rename_to(path).map_err(fail("rename"))?;
+    #[cfg(test)]
+    journal::renamed(&name, path);
     if sync {
         sync_parent(path)?;
     }

@@ -6,11 +6,11 @@
 //! flushed. A crash can leave a hidden draft, which only its owner can read and no command uses.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use strandline_env::files;
+use strandline_env::files::{self, Draft, Readers};
 use strandline_env::{random_uuid, text};
 
 use crate::init::error::InitError;
@@ -101,12 +101,7 @@ impl Folder {
 
     pub(super) fn replace(&self, file: &NewFile) -> Result<(), InitError> {
         let path = self.join(&file.path);
-        let draft = draft_of(&path);
-        let written = write(&draft, file).and_then(|()| publish(&draft, &path));
-        written.map_err(|error| {
-            let _ = fs::remove_file(&draft);
-            InitError::io("write", &path)(error)
-        })
+        write(&path, file).map_err(InitError::io("write", &path))
     }
 
     /// Replaces the file `to` with the file `from`.
@@ -174,18 +169,18 @@ fn write(path: &Path, file: &NewFile) -> io::Result<()> {
         .recursive(true)
         .mode(0o700)
         .create(parent(path))?;
-    let mut output = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(if file.is_secret { 0o600 } else { 0o644 })
-        .open(path)?;
-    output.write_all(file.text.as_bytes())?;
-    files::flush(&output)
+    let readers = match file.is_secret {
+        true => Readers::Owner,
+        false => Readers::All,
+    };
+    let draft = Draft::write(draft_of(path), file.text.as_bytes(), readers)?;
+    draft.flushed()?.rename_to(path)?;
+    files::flush_parent(path)
 }
 
 fn publish(draft: &Path, path: &Path) -> io::Result<()> {
     fs::rename(draft, path)?;
-    files::flush_path(parent(path))
+    files::flush_parent(path)
 }
 
 fn draft_of(path: &Path) -> PathBuf {
