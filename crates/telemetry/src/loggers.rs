@@ -20,8 +20,9 @@ const LEVELS: [(&str, &str); 6] = [
 ];
 
 /// The crates that write log lines, without the prefix `strandline_`.
-const CRATES: &str = "broker bucket env group_coordinator hosting lake log metadata net peer \
-                      security tiering transaction_coordinator";
+const CRATES: &str = "broker bucket console cut_writer env group_coordinator hosting import lake \
+                      log metadata net peer replay security tables telemetry tiering \
+                      transaction_coordinator undo zones";
 /// Limits the memory and the filtering time that changes can cause.
 const MAX_CHANGED_LOGGERS: usize = 200;
 const MAX_NAME_BYTES: usize = 200;

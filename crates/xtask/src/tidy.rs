@@ -5,6 +5,7 @@ mod english;
 mod files;
 mod finding;
 mod imports;
+mod loggers;
 mod merges;
 mod metrics;
 mod paths;
@@ -23,6 +24,7 @@ pub(crate) fn run() -> Result<(), Failure> {
     findings.extend(paths::check(&all, &|path| root().join(path).exists()));
     let sources: Vec<_> = all.into_iter().filter(|f| f.is_rust()).collect();
     findings.extend(files::check(&sources));
+    findings.extend(loggers::check(&sources));
     findings.extend(words::check(&sources));
     findings.extend(imports::check(&root())?);
     findings.extend(cycles::check(&sources));
