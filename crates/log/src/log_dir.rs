@@ -349,7 +349,7 @@ impl LogDir {
     /// operations fail.
     ///
     /// Also writes the clean shutdown marker, which lets the next startup skip recovery. The marker
-    /// is omitted after an error or if a partition failed to load.
+    /// is omitted after an error, or if a partition failed to load or is halted.
     pub fn close(&self) -> Result<(), LogError> {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
@@ -395,12 +395,13 @@ impl LogDir {
     /// Writes the clean shutdown marker, which makes the next startup trust all logs.
     fn put_clean_marker(&self) -> Result<(), LogError> {
         let unloaded = self.shared.unloaded.lock().partitions.len();
-        if unloaded > 0 {
+        let halted = self.halted_logs();
+        if unloaded + halted > 0 {
             // Without the marker, these partitions are recovered once the operator repairs them.
             // The other logs are fully flushed, so they need no recovery either way.
             tracing::warn!(
-                dir = %self.path().display(), unloaded,
-                "skipping the clean shutdown marker because some partitions failed to load"
+                dir = %self.path().display(), unloaded, halted,
+                "skipping the clean shutdown marker because some partitions failed to load or are halted"
             );
             return Ok(());
         }

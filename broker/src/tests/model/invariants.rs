@@ -1,16 +1,17 @@
-//! Tests that a broken invariant stops one partition's cut or restore, and nothing else.
+//! Tests that a broken invariant stops one partition's replica, cut or restore, and nothing else.
 
 use std::fs;
 
 use strandline_cut::{Cut, CutLog};
 use strandline_hosting::work::Kind;
-use strandline_hosting::{Obstacle, restore_task};
+use strandline_hosting::{Obstacle, isr, restore_task};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;
+use strandline_wire::ErrorCode;
 
 use crate::history::rewinds::AllCoordinators;
 use crate::tests::model::plan::{COMPACTED, Setup, TIERED};
-use crate::tests::model::situations::{SETUP, world_of, write};
+use crate::tests::model::situations::{SETUP, plain_record, world_of, write};
 use crate::tests::model::world::World;
 
 const KEEPING: Setup = Setup {
@@ -37,6 +38,20 @@ async fn falsify(world: &World, change: impl FnOnce(&mut CutLog)) {
         .commit(&cut)
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn a_halted_log_counts_as_a_failed_replica_and_returns_whole() {
+    let mut world = world_of(KEEPING).await;
+    write(&world, TIERED, 3).await;
+    assert!(!isr::may_have_failed(&world.broker().host()));
+    world.partition(TIERED).log.halt(&"a test");
+    assert!(isr::may_have_failed(&world.broker().host()));
+    let (code, _) = world.produce_once(9, None, TIERED, plain_record()).await;
+    assert!(ErrorCode::from_code(code).is_some_and(ErrorCode::is_retriable));
+    assert_eq!(write(&world, COMPACTED, 1).await, 0);
+    world.restart().await;
+    assert_eq!(write(&world, TIERED, 1).await, 3);
 }
 
 #[tokio::test]

@@ -294,6 +294,7 @@ impl Coordinator<'_> {
         for error in repacked.await? {
             match error {
                 CutError::Violated(why) => {
+                    own.refused.fetch_add(1, Ordering::Relaxed);
                     tracing::error!(%why, "refused a change that breaks an invariant: the cut keeps a partition's pieces. See docs/operations/alerts.md#strandlineworkhalted")
                 }
                 _ => {

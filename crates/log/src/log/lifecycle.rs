@@ -107,6 +107,10 @@ impl LogLifecycle {
             let mut state = self.local.lock_state();
             self.local
                 .wait_until(&mut state, |s| s.status() != Status::Truncating)?;
+            if state.status() == Status::Halted {
+                // Its state must not reach the disk, and the other logs must still be flushed.
+                return Ok(false);
+            }
             self.local.check_open(&state)?;
             state.set_status(Status::Closed);
             self.local.wait_until(&mut state, |s| {

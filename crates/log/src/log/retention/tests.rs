@@ -304,6 +304,8 @@ fn a_removal_of_uncommitted_records_halts_only_its_log_and_deletes_nothing() {
     );
     assert!(!dir.is_offline() && append(&other).is_ok());
     assert_eq!(dir.halted_logs(), 1);
-    // The next start must not trust this log's state.
-    assert!(dir.close().is_err());
+    dir.close().unwrap();
+    assert_eq!(other.recovery_point(), 1);
+    // The next start must not trust the halted log's state.
+    assert!(!crate::meta_properties::take_clean_marker(folder.path()).unwrap());
 }
