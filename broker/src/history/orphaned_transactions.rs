@@ -1,6 +1,9 @@
-//! Ends the transactions that a rewound partition of `__transaction_state` has forgotten. Rules: H-10.
+//! Aborts the transactions that a rewound partition of `__transaction_state` has forgotten. Rules: H-10.
 //!
 //! No coordinator would send their markers, so they would block `read_committed` consumers for good.
+//!
+//! A serving leader has the marker of each completed transaction. So if a coordinator names a commit for an open
+//! one, it means an earlier transaction of that producer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,7 +98,7 @@ async fn check(
         else {
             continue;
         };
-        let committed = match answer.outcome(&transaction) {
+        match answer.outcome(&transaction) {
             // Its coordinator may be aborting an earlier transaction, whose marker this log refuses.
             Some(Outcome::Pending) => {
                 is_done &= transaction
@@ -108,14 +111,14 @@ async fn check(
                 is_done = false;
                 continue;
             }
-            Some(outcome) => outcome == Outcome::Committed,
-        };
+            Some(_) => {}
+        }
         let end = TransactionEnd {
             producer: Producer {
                 id: transaction.producer_id,
                 epoch: transaction.epoch,
             },
-            committed,
+            committed: false,
             coordinator_epoch: entry.coordinator_epoch.max(0),
             raises_epoch: false,
             sent_ms: None,
@@ -126,7 +129,7 @@ async fn check(
             .write_requested(None, &partition.id, epoch, end)
             .await;
         let error = written.as_ref().err().map(tracing::field::display);
-        tracing::warn!(partition = %partition.id, producer_id = transaction.producer_id, first_offset = transaction.first_offset, committed, error, once = tracing::field::Empty, "ending a transaction that its coordinator has lost");
+        tracing::warn!(partition = %partition.id, producer_id = transaction.producer_id, first_offset = transaction.first_offset, error, once = tracing::field::Empty, "ending a transaction that its coordinator has lost");
         is_done &= written.is_ok();
     }
     is_done

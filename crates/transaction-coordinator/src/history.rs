@@ -149,8 +149,7 @@ impl History {
             };
             has_epoch
                 && (decided.has_own_epoch
-                    || decided.ended_ms >= ended_ms
-                        && Some(decided.decided_ms) > open.previous_marker_ms)
+                    || decided.ended_ms >= ended_ms && decided.follows(open.previous_marker_ms))
                 && (!decided.has_partitions || decided.includes(names))
         });
         let found = self.choose(&candidates.collect::<Vec<_>>(), open);
@@ -189,6 +188,15 @@ impl History {
 }
 
 impl Decided {
+    /// Returns `false` if a marker of this time may be the transaction's own, or a later one's.
+    fn follows(&self, marker_ms: Option<i64>) -> bool {
+        match self.has_partitions {
+            true => Some(self.decided_ms) > marker_ms,
+            // Only the time of its completion is left, which follows its own markers.
+            false => Some(self.start_ms) >= marker_ms,
+        }
+    }
+
     fn includes(&self, names: &[TopicPartition]) -> bool {
         self.partitions
             .iter()
@@ -265,6 +273,22 @@ mod tests {
         history.feed("app", &aborted);
         let found = outcome(&history, |open| open.previous_marker_ms = Some(5));
         assert_eq!(found, Some(Outcome::Aborted));
+    }
+
+    // H-10
+    #[test]
+    fn a_compacted_commit_does_not_apply_after_its_own_marker() {
+        let mut history = History::of([partition()].into());
+        let mut prepared = Transaction::unused(7, 1_000, 60);
+        prepared.producer.epoch = 0;
+        prepared.start_ms = 10;
+        prepared.client_version = TransactionVersion::V0;
+        prepared.state = TransactionState::PrepareCommit;
+        history.feed("app", &crate::decide::complete(&prepared, 70));
+        let found = outcome(&history, |open| open.previous_marker_ms = Some(65));
+        assert_eq!(found, Some(Outcome::Forgotten));
+        let found = outcome(&history, |open| open.previous_marker_ms = Some(5));
+        assert_eq!(found, Some(Outcome::Committed));
     }
 
     #[test]
