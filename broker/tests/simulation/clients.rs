@@ -4,23 +4,30 @@ pub(crate) mod chores;
 pub(crate) mod client;
 mod consumer;
 mod job;
+pub(crate) mod names;
 pub(crate) mod operator;
 mod producer;
+pub(crate) mod queries;
 mod queue;
 pub(crate) mod reader;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_types::Offset;
+use strandline_bucket::Bucket;
+use strandline_types::TopicId;
 
+use self::queries::Queries;
 use crate::mix::Mix;
 use crate::oracle::ledger::Ledger;
 use crate::oracle::progress::{Commits, Deliveries};
-use crate::oracle::topics::{Place, ROWS};
-use crate::oracle::transactions::{Outcome, Remains};
+use crate::oracle::table::Table;
+use crate::oracle::topics::Place;
+use crate::oracle::transactions::Remains;
 use crate::world::pause;
 
 pub(crate) use job::{JOB_PLACE, JOBS};
@@ -29,7 +36,10 @@ pub(crate) use {consumer::committed, queue::QUEUE_PLACE};
 /// What all clients know.
 pub(crate) struct Workload {
     pub(crate) mix: Mix,
+    topic_ids: BTreeMap<&'static str, TopicId>,
+    pub(crate) queries: Queries,
     pub(crate) ledger: RefCell<Ledger>,
+    table: RefCell<Table>,
     pub(crate) commits: RefCell<Commits>,
     pub(crate) deliveries: RefCell<Deliveries>,
     disasters: Cell<u32>,
@@ -38,9 +48,13 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    pub(crate) fn new(mix: Mix) -> Self {
+    /// Creates the topics.
+    pub(crate) async fn set_up(mix: Mix, bucket: Arc<Bucket>) -> Self {
         Self {
             mix,
+            topic_ids: operator::set_up().await,
+            queries: Queries::new(bucket),
+            table: RefCell::new(Table::new()),
             ledger: RefCell::default(),
             commits: RefCell::default(),
             deliveries: RefCell::default(),
@@ -67,6 +81,7 @@ impl Workload {
             consumer::consume(self),
             queue::work_off(self),
             reader::read_history(self),
+            queries::keep_querying(self),
         );
     }
 
@@ -76,24 +91,13 @@ impl Workload {
         !self.is_ending.get()
     }
 
-    /// Prepares for the loss of everything after the cut that was asked for at `cut_at`. Queries may have
-    /// counted the table's `rows`, so those must stay.
-    pub(crate) fn rewind(&self, cut_at: Duration, remains: Remains, rows: &[Offset]) {
+    /// Prepares for the loss of everything after the cut that was asked for at `cut_at`.
+    pub(crate) fn rewind(&self, cut_at: Duration, remains: Remains) {
         self.disasters.update(|count| count + 1);
-        let mut ledger = self.ledger.borrow_mut();
-        let place = ROWS.place(0);
-        let mut in_table = Vec::from_iter(ledger.log(place));
-        in_table.retain(|(offset, number)| {
-            rows.contains(offset) && ledger.is_committed(&ledger.writes[*number])
-        });
+        let ledger = &mut self.ledger.borrow_mut();
         ledger.rewind(cut_at, remains);
-        for (offset, number) in in_table {
-            ledger.locate(number, place, offset);
-            if let Some(transaction) = ledger.writes[number].transaction {
-                ledger
-                    .transactions
-                    .decide(transaction, Outcome::Committed, "the table");
-            }
+        if remains == Remains::Cut {
+            self.table.borrow().confirm_rows(ledger);
         }
         self.commits.borrow_mut().rewind();
         self.deliveries.borrow_mut().rewind(cut_at);

@@ -5,10 +5,10 @@
 
 use std::ops::Range;
 
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use tokio::sync::RwLock;
 
-use crate::clients::{Workload, chores, operator};
+use crate::clients::{Workload, chores, names, operator, queries};
 use crate::cluster::{Cluster, NODE_IDS, Node, address_of};
 use crate::mix::Emphasis;
 use crate::oracle::ledger::Trim;
@@ -22,6 +22,8 @@ use crate::world::{chance, draw, one_of, pause, system};
 
 /// Some faults are shorter than a broker's session, and some are longer than the interval of the cuts.
 const DURATIONS_MS: [[u64; 2]; 3] = [[0, 2000], [2000, 15_000], [15_000, 45_000]];
+/// A store refuses a clock that is wrong by three such jumps.
+const MAX_JUMP_MS: u64 = 300_000;
 
 /// What happens to a node's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,13 +62,24 @@ enum Fault {
     Slow {
         node: Option<i32>,
     },
+    /// The wall clock jumps, and later jumps back.
+    WrongClock {
+        node: i32,
+        skew_ms: i64,
+    },
     Congestion,
     ShrinkAndGrow,
     DeleteAndUndelete,
+    ReuseName,
     Trim,
 }
 
 impl Fault {
+    const OUTAGE: Self = Self::Store {
+        node: None,
+        trouble: Trouble::Outage,
+    };
+
     fn harmless() -> Self {
         let node = one_of(&NODE_IDS);
         let end = one_of(&[End::Stop, End::Kill]);
@@ -89,6 +102,10 @@ impl Fault {
             Self::Slow {
                 node: chance(50).then_some(node),
             },
+            Self::WrongClock {
+                node,
+                skew_ms: draw(0..2 * MAX_JUMP_MS) as i64 - MAX_JUMP_MS as i64,
+            },
             Self::ShrinkAndGrow,
             Self::DeleteAndUndelete,
             Self::Trim,
@@ -109,6 +126,21 @@ impl Fault {
             Self::Freeze { node },
             Self::Congestion,
         ])
+    }
+
+    /// It keeps a replica or the bucket behind the leader.
+    fn of_a_copy() -> Self {
+        let node = one_of(&NODE_IDS);
+        let end = one_of(&[End::Stop, End::Kill, End::LostLogDisk]);
+        let restart = Self::Restart { node, end };
+        one_of(&[restart, restart, Self::Isolate { node }, Self::OUTAGE])
+    }
+
+    /// It delays no request for long, and spares the store.
+    fn of_a_process() -> Self {
+        let node = one_of(&NODE_IDS);
+        let end = one_of(&[End::Stop, End::Kill]);
+        one_of(&[Self::Restart { node, end }, Self::Slow { node: Some(node) }])
     }
 
     fn of_a_disk() -> Self {
@@ -172,9 +204,25 @@ impl Faults<'_> {
                 };
                 self.slow_down(None, moves).await;
             }
+            Emphasis::Trims => {
+                let trims = async {
+                    for _ in 0..3 {
+                        pause(0..6000).await;
+                        self.inject(Fault::Trim).await;
+                    }
+                };
+                tokio::join!(self.soon(Fault::of_a_copy()), trims);
+            }
+            Emphasis::Names if chance(50) => self.inject(Fault::ReuseName).await,
+            Emphasis::Names => {
+                let other = self.soon(Fault::of_a_process());
+                tokio::join!(other, self.soon(Fault::ReuseName));
+            }
             Emphasis::None if chance(50) => self.overlap(Fault::of_a_disk()).await,
             Emphasis::None => self.overlap(Fault::harmless()).await,
         }
+        // A leap makes all periodic work due, which could free a replica that is stuck.
+        let _same_day = OptionFuture::from(chance(50).then(|| self.calendar.read())).await;
         operator::await_whole().await;
         note("the cluster is whole");
         audit::check_trims(self.workload).await;
@@ -182,11 +230,13 @@ impl Faults<'_> {
 
     async fn overlap(&self, first: Fault) {
         let others = (0..draw(0..3)).map(|_| Fault::harmless());
-        let faults = std::iter::once(first).chain(others).map(async |fault| {
-            pause(0..8000).await;
-            self.inject(fault).await;
-        });
-        join_all(faults).await;
+        let faults = std::iter::once(first).chain(others);
+        join_all(faults.map(|fault| self.soon(fault))).await;
+    }
+
+    async fn soon(&self, fault: Fault) {
+        pause(0..8000).await;
+        self.inject(fault).await;
     }
 
     async fn inject(&self, fault: Fault) {
@@ -216,6 +266,12 @@ impl Faults<'_> {
             Fault::CutLink { node, other } => self.separate(node, &[other]).await,
             Fault::Store { node, trouble } => self.disturb_store(node, trouble).await,
             Fault::Slow { node } => self.slow_down(node, pause(5000..30_000)).await,
+            Fault::WrongClock { node, skew_ms } => {
+                let clock = &self.cluster.node(node).machine.skew_ms;
+                clock.update(|ms| ms + skew_ms);
+                pause(duration_ms()).await;
+                clock.update(|ms| ms - skew_ms);
+            }
             Fault::ShrinkAndGrow => chores::shrink_and_grow().await,
             Fault::Congestion => {
                 self.cluster.network.is_congested.set(true);
@@ -223,6 +279,10 @@ impl Faults<'_> {
                 self.cluster.network.is_congested.set(false);
             }
             Fault::DeleteAndUndelete => self.delete_and_undelete().await,
+            Fault::ReuseName => {
+                let _within_the_undo_window = self.calendar.read().await;
+                names::reuse(self.workload).await;
+            }
             Fault::Trim => self.trim().await,
         }
         note(format_args!("the end of {fault:?}"));
@@ -271,13 +331,9 @@ impl Faults<'_> {
             Remains::Tails => None,
         };
         // The bucket may not know of the operator's last change yet.
-        let outage = Fault::Store {
-            node: None,
-            trouble: Trouble::Outage,
-        };
         let before = [
             (70, Fault::Trim),
-            (if end == End::LostLogDisk { 40 } else { 5 }, outage),
+            (if end == End::LostLogDisk { 40 } else { 5 }, Fault::OUTAGE),
         ];
         let before = before.into_iter().filter(|(percent, _)| chance(*percent));
         join_all(before.map(|(_, fault)| self.inject(fault))).await;
@@ -289,12 +345,11 @@ impl Faults<'_> {
         let rewind = async {
             // The last responses are still on their way.
             pause(50..51).await;
-            let rows = match remains {
-                Remains::Cut => audit::table_rows(&self.cluster.bucket).await,
-                Remains::Tails => None,
-            };
-            self.workload
-                .rewind(cut_at, remains, &rows.unwrap_or_default());
+            queries::query(self.workload).await;
+            self.workload.rewind(cut_at, remains);
+            if chance(15) {
+                self.inject(Fault::OUTAGE).await;
+            }
         };
         let down_ms = || if chance(10) { duration_ms() } else { 0..2000 };
         tokio::join!(self.restart_all(node, end, down_ms), rewind);
@@ -352,7 +407,7 @@ impl Faults<'_> {
     }
 
     async fn trim(&self) {
-        let place = BRIEF.place(0);
+        let place = BRIEF.place(one_of(&[0, 1]));
         let end = {
             let mut ledger = self.workload.ledger.borrow_mut();
             let end = (ledger.known_end(place) - draw(0..one_of(&[2, 20])) as i64).max(0);

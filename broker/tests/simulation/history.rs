@@ -10,7 +10,7 @@ use std::time::Duration;
 use strandline_bucket::testing::FaultyStore;
 use tokio::sync::RwLock;
 
-use crate::clients::{Workload, operator};
+use crate::clients::Workload;
 use crate::cluster::{Cluster, Node};
 use crate::faults::Faults;
 use crate::mix::Mix;
@@ -51,8 +51,7 @@ fn count_threads() -> usize {
 
 async fn live(cluster: &Cluster, mix: Mix) {
     cluster.nodes().for_each(Node::start);
-    operator::set_up().await;
-    let workload = &Workload::new(mix);
+    let workload = &Workload::set_up(mix, Arc::clone(&cluster.bucket)).await;
     let calendar = &RwLock::new(());
     let faults = Faults {
         cluster,
@@ -82,7 +81,8 @@ async fn live(cluster: &Cluster, mix: Mix) {
 
 async fn pass_days(cluster: &Cluster, calendar: &RwLock<()>) {
     while system::leapt() < DAYS * DAY {
-        pause(2000..12_000).await;
+        let has_faults = system::passed() < FAULTS_TIME;
+        pause(if has_faults { 1000..10_000 } else { 500..3000 }).await;
         let _leaping = calendar.write().await;
         cluster.leap(HOUR * draw(1..60) as u32);
     }

@@ -26,13 +26,25 @@ pub(crate) enum Emphasis {
     Leaders,
     /// Replicas come and go, while the machines are slow.
     Replicas,
+    /// Records are trimmed, while replicas are away or uploads fail.
+    Trims,
+    /// The table's topic is deleted, and its name is used again.
+    Names,
 }
 
 impl Mix {
     /// Consecutive seeds take turns with the emphases.
     pub(crate) fn of(seed: u64) -> Self {
-        use Emphasis::{Leaders, LostLogs, PowerCuts, Replicas};
-        let all = [Emphasis::None, PowerCuts, LostLogs, Leaders, Replicas];
+        use Emphasis::{Leaders, LostLogs, Names, PowerCuts, Replicas, Trims};
+        let all = [
+            Emphasis::None,
+            PowerCuts,
+            LostLogs,
+            Leaders,
+            Replicas,
+            Trims,
+            Names,
+        ];
         let emphasis = all[seed as usize % all.len()];
         Self {
             emphasis,

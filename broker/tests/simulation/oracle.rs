@@ -4,5 +4,6 @@ pub(crate) mod audit;
 pub(crate) mod complaints;
 pub(crate) mod ledger;
 pub(crate) mod progress;
+pub(crate) mod table;
 pub(crate) mod topics;
 pub(crate) mod transactions;

@@ -83,6 +83,8 @@ pub enum On {
     List,
     /// DELETE.
     Delete,
+    /// A copy within the store.
+    Copy,
 }
 
 #[derive(Debug)]
@@ -219,6 +221,21 @@ impl FaultyStore {
             }
             Some(Fault::After | Fault::Damage | Fault::Cut) | None => Ok(()),
         }
+    }
+
+    /// Sends a request with a streamed response after a delay.
+    #[expect(clippy::disallowed_methods, reason = "only tests use this store")]
+    fn later<T: 'static>(
+        &self,
+        time: Duration,
+        request: impl FnOnce(InMemory) -> BoxStream<'static, T> + Send + 'static,
+    ) -> BoxStream<'static, T> {
+        let store = self.inner.clone();
+        let response = async move {
+            tokio::time::sleep(time).await;
+            request(store)
+        };
+        futures::stream::once(response).flatten().boxed()
     }
 
     fn after<T>(fault: Option<Fault>, value: T) -> Result<T> {
@@ -375,6 +392,7 @@ impl ObjectStore for FaultyStore {
         locations: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
         match self.next(On::Delete, "") {
+            Some(Fault::Slow(time)) => self.later(time, |store| store.delete_stream(locations)),
             Some(fault) => {
                 let error = match fault {
                     Fault::Denied => Error::PermissionDenied {
@@ -390,10 +408,7 @@ impl ObjectStore for FaultyStore {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        match self.next(On::List, prefix.map_or("", |p| p.as_ref())) {
-            Some(_) => futures::stream::once(async { Err(status(500, "Internal")) }).boxed(),
-            None => self.inner.list(prefix),
-        }
+        self.list_with_offset(prefix, &Path::default())
     }
 
     fn list_with_offset(
@@ -402,6 +417,12 @@ impl ObjectStore for FaultyStore {
         offset: &Path,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
         match self.next(On::List, prefix.map_or("", |p| p.as_ref())) {
+            Some(Fault::Slow(time)) => {
+                let (prefix, offset) = (prefix.cloned(), offset.clone());
+                self.later(time, move |store| {
+                    store.list_with_offset(prefix.as_ref(), &offset)
+                })
+            }
             Some(_) => futures::stream::once(async { Err(status(500, "Internal")) }).boxed(),
             None => self.inner.list_with_offset(prefix, offset),
         }
@@ -431,7 +452,11 @@ impl ObjectStore for FaultyStore {
         'd: 'c,
         Self: 'c,
     {
-        self.inner.copy_opts(from, to, options)
+        Box::pin(async move {
+            let fault = self.next(On::Copy, to.as_ref());
+            Self::before(fault, to.as_ref()).await?;
+            Self::after(fault, self.inner.copy_opts(from, to, options).await?)
+        })
     }
 
     fn rename_opts<'a, 'b, 'd, 'c>(

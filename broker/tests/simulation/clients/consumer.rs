@@ -1,23 +1,26 @@
 //! The member of a consumer group. It follows one partition, and commits its position.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use strandline_env::random_uuid;
 use strandline_types::Offset;
-use strandline_wire::messages as m;
 use strandline_wire::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use strandline_wire::{ErrorCode, messages as m};
 
 use super::Workload;
 use super::client::{Client, KeyType, succeeded, text};
 use super::reader::Reader;
 use crate::oracle::topics::{EVENTS, Place};
-use crate::world::pause;
+use crate::world::{pause, system};
 
 const GROUP: &str = "readers";
 const PLACE: Place = EVENTS.place(0);
+/// The default of `group.consumer.session.timeout.ms`, less what the broker rounds off.
+const SESSION: Duration = Duration::from_secs(44);
 
 pub(super) async fn consume(workload: &Workload) {
     let mut reader = Reader::new(workload);
@@ -38,9 +41,19 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
         .with_subscribed_topic_names(Some(vec![text(PLACE.topic.name).into()]))
         .with_topic_partitions(Some(Vec::new()));
     let mut position = None;
+    let mut session_end = Duration::ZERO;
+    let disasters = workload.disasters.get();
     loop {
+        let sent_at = system::wall_time();
         let response = reader.client.call(coordinator, 1, &heartbeat).await?;
+        assert!(
+            response.error_code != ErrorCode::UnknownMemberId.code()
+                || session_end <= system::wall_time()
+                || workload.disasters.get() > disasters,
+            "evicted: the group has dropped a member within its session"
+        );
         succeeded(response.error_code)?;
+        session_end = sent_at + SESSION;
         heartbeat.member_epoch = response.member_epoch;
         let from = match position {
             Some(position) => position,

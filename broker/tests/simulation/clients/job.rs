@@ -13,7 +13,7 @@ use strandline_wire::{ErrorCode, Request, messages as m};
 use super::Workload;
 use super::client::{KeyType, succeeded, text};
 use super::producer::Producer;
-use crate::oracle::topics::{EVENTS, Place, ROWS, STATE};
+use crate::oracle::topics::{BRIEF, EVENTS, Place, ROWS, STATE};
 use crate::oracle::transactions::Outcome;
 use crate::world::{chance, draw, one_of, pause};
 
@@ -32,12 +32,13 @@ pub(crate) const JOBS: [Job; 3] = [
     },
 ];
 /// The partition of the groups' offsets.
-pub(crate) const JOB_PLACE: Place = ROWS.place(0);
-const PLACES: [Place; 4] = [
+pub(crate) const JOB_PLACE: Place = STATE.place(0);
+const PLACES: [Place; 5] = [
     EVENTS.place(0),
     EVENTS.place(1),
     STATE.place(0),
     ROWS.place(0),
+    BRIEF.place(1),
 ];
 /// They outlast the restart of all nodes.
 const MAX_ATTEMPTS: u32 = 200;

@@ -1,12 +1,13 @@
 //! The operator's requests. Each is repeated until it has its effect.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strandline_calls::commands::{
     ListUndo, ListWaiting, Restore, RestoreConsent, TakeCut, Undelete, Undo,
 };
 use strandline_calls::{Call, form};
-use strandline_types::Offset;
+use strandline_types::{Offset, TopicId};
 use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use strandline_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -42,7 +43,7 @@ pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> 
     }
 }
 
-async fn ask<C: Call>(call: &C) -> Option<C::Reply> {
+pub(super) async fn ask<C: Call>(call: &C) -> Option<C::Reply> {
     let response = Client::default().call_any(4, &form::request(call)).await?;
     let reply = form::reply(response).and_then(C::reply);
     reply
@@ -50,7 +51,8 @@ async fn ask<C: Call>(call: &C) -> Option<C::Reply> {
         .ok()
 }
 
-pub(crate) async fn set_up() {
+/// Returns the ids of the topics.
+pub(super) async fn set_up() -> BTreeMap<&'static str, TopicId> {
     let request = m::CreateTopicsRequest::default()
         .with_topics(TOPICS.map(creatable).into())
         .with_timeout_ms(TIMEOUT_MS);
@@ -75,9 +77,15 @@ pub(crate) async fn set_up() {
         succeeded(Client::default().call_any(1, &request).await?.responses[0].error_code)
     })
     .await;
+    let mut ids = BTreeMap::new();
+    for Topic { name, .. } in TOPICS {
+        let topic = eventually("a topic's id", async || Client::default().topic(name).await);
+        ids.insert(*name, TopicId(topic.await.topic_id));
+    }
+    ids
 }
 
-fn creatable(topic: &Topic) -> CreatableTopic {
+pub(super) fn creatable(topic: &Topic) -> CreatableTopic {
     let retention_ms = topic
         .retention
         .map_or(-1, |time| time.as_millis() as i64)

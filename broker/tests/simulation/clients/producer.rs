@@ -12,14 +12,12 @@ use strandline_wire::{ErrorCode, messages as m};
 use super::Workload;
 use super::client::{Client, KeyType, TIMEOUT_MS, succeeded, text};
 use crate::cluster::NODE_IDS;
-use crate::oracle::ledger::{Number, Write};
+use crate::oracle::ledger::{Delivery, Number, PRODUCER_LIFE, Write};
 use crate::oracle::topics::Place;
-use crate::world::{DAY, chance, draw, one_of, system};
+use crate::world::{chance, draw, one_of, system};
 
 /// A client's default of `delivery.timeout.ms`.
 const DELIVERY_TIME: Duration = Duration::from_mins(2);
-/// The default of `producer.id.expiration.ms`.
-const PRODUCER_LIFE: Duration = DAY;
 
 pub(super) fn draw_key() -> String {
     format!("key-{}", draw(0..12))
@@ -102,10 +100,18 @@ impl<'a> Producer<'a> {
 
     /// Sends some batches until they are acknowledged. After `None`, the producer needs a new id or epoch.
     pub(super) async fn write(&mut self, place: Place, transaction: Option<usize>) -> Option<()> {
-        let began = system::wall_time();
         let count = one_of(&[1, 1, 2, 3]);
+        let batches = VecDeque::from_iter((0..count).map(|_| self.batch(place, transaction)));
+        let numbers = Vec::from_iter(batches.iter().flat_map(|batch| batch.numbers.clone()));
+        let delivered = self.deliver(place, batches).await;
+        let writes = &mut self.workload.ledger.borrow_mut().writes;
+        numbers.into_iter().for_each(|at| writes[at].end_delivery());
+        delivered
+    }
+
+    async fn deliver(&mut self, place: Place, mut batches: VecDeque<Batch>) -> Option<()> {
+        let began = system::wall_time();
         let is_new = self.workload.ledger.borrow().known_end(place) == 0;
-        let mut batches = VecDeque::from_iter((0..count).map(|_| self.batch(place, transaction)));
         if is_new && let Some(second) = batches.get(1) {
             self.overtake(place, second).await?;
         }
@@ -134,7 +140,7 @@ impl<'a> Producer<'a> {
     /// After a producer has expired (P-59), a repeated marker makes the partition expect sequence 0, as in Kafka.
     fn may_be_forgotten(&self, place: Place) -> bool {
         let has_expired = (self.written_at.get(&place))
-            .is_some_and(|at| *at + PRODUCER_LIFE <= system::wall_time());
+            .is_some_and(|at| system::may_seem_past(*at + PRODUCER_LIFE));
         self.workload.disasters.get() > self.earlier_disasters
             || has_expired && self.transactional_id.is_some()
     }
@@ -166,6 +172,7 @@ impl<'a> Producer<'a> {
                 time: system::wall_time(),
                 transaction,
                 position: None,
+                delivery: Delivery::Ongoing,
             })
         }));
         let data = PartitionProduceData::default()

@@ -79,7 +79,7 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
                 .ledger
                 .borrow_mut()
                 .locate(*number, QUEUE_PLACE, *offset);
-            workload.deliveries.borrow_mut().deliver(*number);
+            workload.deliveries.borrow_mut().deliver(*offset, *number);
         }
         if acquired.is_empty() {
             continue;
@@ -95,8 +95,8 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
         succeeded(response.error_code)?;
         succeeded(response.responses[0].partitions[0].error_code)?;
         fetch.share_session_epoch += 1;
-        for number in records.into_values() {
-            workload.deliveries.borrow_mut().accept(number);
+        for (offset, number) in records {
+            workload.deliveries.borrow_mut().accept(offset, number);
         }
     }
 }

@@ -24,6 +24,7 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 const READ_COMMITTED: i8 = 1;
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const LATEST_TIERED: i64 = -5;
 
 pub(crate) struct Reader<'a> {
     workload: &'a Workload,
@@ -43,6 +44,12 @@ impl<'a> Reader<'a> {
         Some(start..self.list_offset(place, LATEST).await?)
     }
 
+    /// Returns the first offset that is only on the disks.
+    pub(crate) async fn first_untiered(&mut self, place: Place) -> Option<Offset> {
+        let start = self.list_offset(place, EARLIEST).await?;
+        Some(start.max(self.list_offset(place, LATEST_TIERED).await? + 1))
+    }
+
     async fn list_offset(&mut self, place: Place, timestamp: i64) -> Option<Offset> {
         let partition = ListOffsetsPartition::default()
             .with_partition_index(place.partition)
@@ -53,7 +60,7 @@ impl<'a> Reader<'a> {
             .with_isolation_level(READ_COMMITTED)
             .with_topics(vec![topic.with_partitions(vec![partition])]);
         let leader = self.client.leader(place).await?;
-        let response = self.client.call(leader, 7, &request).await?;
+        let response = self.client.call(leader, 9, &request).await?;
         let partition = &response.topics[0].partitions[0];
         succeeded(partition.error_code).map(|()| partition.offset)
     }
@@ -70,7 +77,9 @@ impl<'a> Reader<'a> {
             .with_partition(place.partition)
             .with_fetch_offset(from)
             .with_partition_max_bytes(one_of(&[1 << 10, 1 << 20]));
-        let topic = FetchTopic::default().with_topic(text(place.topic.name).into());
+        // Another topic may have the name.
+        let topic_id = self.workload.topic_ids[place.topic.name];
+        let topic = FetchTopic::default().with_topic_id(topic_id.0);
         let mut request = m::FetchRequest::default()
             .with_isolation_level(READ_COMMITTED)
             // A follower serves only consumers with a rack.
@@ -86,7 +95,7 @@ impl<'a> Reader<'a> {
             });
             (request.unknown_tagged_fields).insert(SELECTOR_TAG, selector.unwrap().encode());
         }
-        let mut response = self.client.call(node, 12, &request).await?;
+        let mut response = self.client.call(node, 13, &request).await?;
         let partition = response.responses.pop()?.partitions.pop()?;
         succeeded(partition.error_code)?;
         let aborted = partition.aborted_transactions.iter().flatten();

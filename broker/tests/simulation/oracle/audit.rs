@@ -4,9 +4,6 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use parquet::file::reader::{FileReader as _, SerializedFileReader};
-use parquet::record::Field;
 use strandline_bucket::Bucket;
 use strandline_tiering::{VerifyProgress, verify_bucket};
 use strandline_types::Offset;
@@ -28,10 +25,11 @@ pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
     await_queue(workload).await;
     operator::take_cut().await;
     // The last records become due for the bucket and the table.
-    cluster.leap(2 * HOUR);
+    cluster.leap(DAY + HOUR);
     operator::await_whole().await;
     for place in Place::all() {
         await_expiry(workload, place).await;
+        await_upload(workload, place).await;
     }
     let mut rows = Records::new();
     for place in Place::all() {
@@ -47,7 +45,7 @@ pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
         check_job_offset(workload, job.name).await;
     }
     workload.ledger.borrow().check_transactions_are_whole();
-    await_table(&cluster.bucket, &rows).await;
+    await_table(workload, &rows).await;
     verify(&cluster.bucket).await;
 }
 
@@ -119,6 +117,17 @@ async fn await_expiry(workload: &Workload, place: Place) {
     .await;
 }
 
+async fn await_upload(workload: &Workload, place: Place) {
+    if place.topic.is_compacted {
+        return;
+    }
+    eventually(&format!("the upload of {place:?}"), async || {
+        let untiered = Reader::new(workload).first_untiered(place).await?;
+        (untiered >= workload.ledger.borrow().known_end(place)).then_some(())
+    })
+    .await;
+}
+
 async fn await_queue(workload: &Workload) {
     eventually("the queue to deliver each record", async || {
         let ledger = workload.ledger.borrow();
@@ -154,42 +163,18 @@ async fn check_job_offset(workload: &Workload, job: &str) {
 }
 
 /// The table gets each committed record once.
-async fn await_table(bucket: &Bucket, records: &Records) {
+async fn await_table(workload: &Workload, records: &Records) {
     eventually("the table to have the committed records", async || {
-        let found = table_rows(bucket).await?;
+        let found = workload.queries.rows(ROWS.name).await?;
         tracing::info!(
             found = found.len(),
             expected = records.len(),
             "rows of the table"
         );
-        found.iter().eq(records.keys()).then_some(())
+        let offsets = found.iter().map(|row| &row.offset);
+        offsets.eq(records.keys()).then_some(())
     })
     .await;
-}
-
-/// Returns the sorted offsets of the table's rows, or `None` during a merge.
-pub(crate) async fn table_rows(bucket: &Bucket) -> Option<Vec<Offset>> {
-    let mut found = Vec::new();
-    for object in bucket.list("tables/", None).await.unwrap() {
-        if object.key.ends_with(".parquet") {
-            found.extend(offsets_in(bucket.get(&object.key).await.ok()?)?);
-        }
-    }
-    found.sort_unstable();
-    Some(found)
-}
-
-/// Returns `None` for the blocker of a merge.
-fn offsets_in(file: Bytes) -> Option<Vec<Offset>> {
-    let reader = SerializedFileReader::new(file).ok()?;
-    let offsets = reader.get_row_iter(None).unwrap().map(|row| {
-        let columns = row.unwrap().into_columns();
-        match columns.into_iter().find(|(name, _)| name == "offset") {
-            Some((_, Field::Long(offset))) => offset,
-            other => panic!("a row has the offset {other:?}"),
-        }
-    });
-    Some(offsets.collect())
 }
 
 async fn verify(bucket: &Arc<Bucket>) {

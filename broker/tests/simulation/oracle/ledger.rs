@@ -14,6 +14,8 @@ use crate::world::{DAY, system};
 
 /// The default of `delete.retention.ms`.
 const TOMBSTONE_LIFE: Duration = DAY;
+/// The default of `producer.id.expiration.ms`.
+pub(crate) const PRODUCER_LIFE: Duration = DAY;
 
 /// The position of a write in the ledger. Its record has it as a header.
 pub(crate) type Number = usize;
@@ -27,6 +29,34 @@ pub(crate) struct Write {
     pub(crate) time: Duration,
     pub(crate) transaction: Option<usize>,
     pub(crate) position: Option<Position>,
+    pub(crate) delivery: Delivery,
+}
+
+/// Whether a partition must recognise the retries of a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    Ongoing,
+    InTime,
+    /// A leap came while a retry was on its way. As in Kafka, that of an expired producer is stored again (P-59).
+    Overdue,
+}
+
+impl Write {
+    /// Notes that the producer has an acknowledgement, or has given up.
+    pub(crate) fn end_delivery(&mut self) {
+        self.delivery = match self.may_be_stored_again() {
+            true => Delivery::Overdue,
+            false => Delivery::InTime,
+        };
+    }
+
+    fn may_be_stored_again(&self) -> bool {
+        match self.delivery {
+            Delivery::Ongoing => system::may_seem_past(self.time + PRODUCER_LIFE),
+            Delivery::InTime => false,
+            Delivery::Overdue => true,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -90,15 +120,17 @@ impl Ledger {
             known_since,
         });
         assert!(
-            write.place == place && position.offset == offset,
+            write.place == place && (position.offset == offset || write.may_be_stored_again()),
             "moved or duplicated: {place:?} has write {number} at {offset}: {write:?}"
         );
-        let holder = *self
-            .logs
-            .entry(place)
-            .or_default()
-            .entry(offset)
-            .or_insert(number);
+        let log = self.logs.entry(place).or_default();
+        if !log.contains_key(&offset) {
+            write.position = Some(Position {
+                offset: offset.max(position.offset),
+                known_since,
+            });
+        }
+        let holder = *log.entry(offset).or_insert(number);
         assert!(
             holder == number,
             "overwritten: {place:?} has write {number} at {offset}, in place of {:?}",
@@ -120,7 +152,7 @@ impl Ledger {
                     .is_none_or(|position| position.offset > offset)
                 && !matches!(outcome, Some(Outcome::Open | Outcome::Aborted))
         };
-        let has_served = write.is_tombstone && write.time + TOMBSTONE_LIFE <= system::wall_time();
+        let has_served = write.is_tombstone && system::may_seem_past(write.time + TOMBSTONE_LIFE);
         write.place.topic.is_compacted && (has_served || self.writes.iter().any(replaces))
     }
 
@@ -154,7 +186,7 @@ impl Ledger {
     /// Returns `true` if retention or the operator may have removed the write.
     pub(crate) fn may_be_removed(&self, offset: Offset, write: &Write) -> bool {
         let retention = write.place.topic.retention;
-        retention.is_some_and(|retention| write.time + retention <= system::wall_time())
+        retention.is_some_and(|retention| system::may_seem_past(write.time + retention))
             || self
                 .requested_trims
                 .get(&write.place)
@@ -176,12 +208,10 @@ impl Ledger {
     /// Forgets what a disaster may take: all that became known after `cut_at`, when a cut was asked for.
     pub(crate) fn rewind(&mut self, cut_at: Duration, remains: Remains) {
         for write in &mut self.writes {
-            if let Some(lost) = write.position.take_if(|at| at.known_since >= cut_at) {
-                self.logs
-                    .entry(write.place)
-                    .or_default()
-                    .remove(&lost.offset);
-            }
+            write.position.take_if(|at| at.known_since >= cut_at);
+        }
+        for log in self.logs.values_mut() {
+            log.retain(|_, number| self.writes[*number].position.is_some());
         }
         self.trims.retain(|trim| trim.at < cut_at);
         self.transactions.rewind(cut_at, remains);
@@ -194,8 +224,7 @@ impl Ledger {
             .iter()
             .filter(|write| write.transaction.is_some())
         {
-            let is_excused =
-                self.may_be_removed(Offset::MAX, write) || self.may_be_compacted(-1, write);
+            let is_excused = self.may_be_removed(-1, write) || self.may_be_compacted(-1, write);
             assert!(
                 write.position.is_some() || !self.is_committed(write) || is_excused,
                 "torn: a committed transaction lacks {write:?}"

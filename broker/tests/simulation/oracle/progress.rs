@@ -43,12 +43,12 @@ impl Commits {
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
     pub(crate) delivered: BTreeSet<Number>,
-    accepted_at: BTreeMap<Number, Duration>,
+    accepted_at: BTreeMap<(Offset, Number), Duration>,
 }
 
 impl Deliveries {
-    pub(crate) fn deliver(&mut self, number: Number) {
-        let accepted_at = self.accepted_at.get(&number);
+    pub(crate) fn deliver(&mut self, offset: Offset, number: Number) {
+        let accepted_at = self.accepted_at.get(&(offset, number));
         assert!(
             accepted_at.is_none(),
             "redelivered: write {number} was accepted at {accepted_at:?}"
@@ -56,8 +56,8 @@ impl Deliveries {
         self.delivered.insert(number);
     }
 
-    pub(crate) fn accept(&mut self, number: Number) {
-        self.accepted_at.insert(number, system::passed());
+    pub(crate) fn accept(&mut self, offset: Offset, number: Number) {
+        self.accepted_at.insert((offset, number), system::passed());
     }
 
     pub(crate) fn rewind(&mut self, cut_at: Duration) {

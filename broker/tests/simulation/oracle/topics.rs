@@ -46,9 +46,10 @@ pub(crate) const ROWS: Topic = Topic {
     settings: &[("strandline.table.format", "parquet")],
     ..PLAIN
 };
-/// The operator trims it, and deletes it by mistake.
+/// The operator trims it, and deletes it by mistake. Only its second partition has transactions.
 pub(crate) const BRIEF: Topic = Topic {
     name: "brief",
+    partitions: 2,
     retention: Some(DAY.saturating_mul(5)),
     ..PLAIN
 };

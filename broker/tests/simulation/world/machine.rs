@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     boots: Cell<u64>,
     /// Its threads wait for the disk or for a processor.
     pub(crate) is_slow: Cell<bool>,
+    /// Its wall clock is ahead by this much.
+    pub(crate) skew_ms: Cell<i64>,
 }
 
 impl Machine {
@@ -43,6 +45,7 @@ impl Machine {
             network: Rc::clone(network),
             boots: Cell::new(0),
             is_slow: Cell::new(false),
+            skew_ms: Cell::new(0),
         })
     }
 

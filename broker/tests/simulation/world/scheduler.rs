@@ -80,6 +80,7 @@ impl Process {
     fn take_turn(&self) {
         RUNNING.set(self.attached.machine.name);
         system::set_feels_leaps(self.attached.machine.is_node());
+        system::set_skew_ms(self.attached.machine.skew_ms.get());
         simulation::enter(Rc::clone(&self.attached) as _);
         testing::enter(Arc::clone(&self.store));
         let idle = self.runtime.block_on(system::idle());

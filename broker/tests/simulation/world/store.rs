@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_bucket::testing::{Fault, FaultyStore, On};
+use strandline_bucket::testing::{Fault, FaultyStore};
 
 use super::{chance, draw, one_of};
 
@@ -26,12 +26,12 @@ impl StorePath {
     pub(crate) fn to(store: &FaultyStore) -> Self {
         let trouble = Arc::new(Mutex::new(None));
         let current = Arc::clone(&trouble);
-        let store = store.another_path(move |on| fault_of(on, *current.lock()));
+        let store = store.another_path(move |_| fault_of(*current.lock()));
         Self { store, trouble }
     }
 }
 
-fn fault_of(on: On, trouble: Option<Trouble>) -> Option<Fault> {
+fn fault_of(trouble: Option<Trouble>) -> Option<Fault> {
     let errors = [Fault::Before, Fault::After, Fault::SlowDown, Fault::Cut];
     let delay_ms = match trouble {
         Some(Trouble::Outage) => return Some(Fault::Before),
@@ -39,6 +39,5 @@ fn fault_of(on: On, trouble: Option<Trouble>) -> Option<Fault> {
         Some(Trouble::Delays) => 500..8000,
         _ => 5..40,
     };
-    // The store can only fail listings and deletions, and not delay them.
-    matches!(on, On::Put | On::Get).then(|| Fault::Slow(Duration::from_millis(draw(delay_ms))))
+    Some(Fault::Slow(Duration::from_millis(draw(delay_ms))))
 }

@@ -17,6 +17,8 @@ use super::DAY;
 
 /// The wall time at the start, since the Unix epoch. The kernel's times are years later.
 const BEGIN: Duration = Duration::from_secs(1_700_000_000);
+/// No two wall clocks differ by more.
+const MAX_SKEW: Duration = Duration::from_mins(30);
 
 thread_local! {
     static RANDOM: RefCell<Option<Random>> = const { RefCell::new(None) };
@@ -25,6 +27,7 @@ thread_local! {
     static PASSED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     static LEAPT: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     static FEELS_LEAPS: Cell<bool> = const { Cell::new(false) };
+    static SKEW_MS: Cell<i64> = const { Cell::new(0) };
     static ON_IDLE: Cell<Option<Waker>> = const { Cell::new(None) };
     static IDLE: Cell<Option<Idle>> = const { Cell::new(None) };
 }
@@ -57,8 +60,27 @@ pub(crate) fn leapt() -> Duration {
     LEAPT.get()
 }
 
+/// Returns the true time since the Unix epoch.
 pub(crate) fn wall_time() -> Duration {
     BEGIN + passed() + leapt()
+}
+
+/// Returns `true` if a wrong clock may have reached this time.
+pub(crate) fn may_seem_past(time: Duration) -> bool {
+    time <= wall_time() + MAX_SKEW
+}
+
+/// Puts the wall clock of the running process ahead.
+pub(super) fn set_skew_ms(skew_ms: i64) {
+    SKEW_MS.set(skew_ms);
+}
+
+fn skewed_time() -> Duration {
+    let skew = Duration::from_millis(SKEW_MS.get().unsigned_abs());
+    match SKEW_MS.get() < 0 {
+        true => wall_time() - skew,
+        false => wall_time() + skew,
+    }
 }
 
 pub(super) fn advance_to(passed: Duration) {
@@ -134,7 +156,8 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, len: size_t, flags: c_uint) 
 unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_int {
     let now = match clock {
         libc::CLOCK_MONOTONIC if is_simulated() && !FEELS_LEAPS.get() => BEGIN + passed(),
-        libc::CLOCK_MONOTONIC | libc::CLOCK_REALTIME if is_simulated() => wall_time(),
+        libc::CLOCK_MONOTONIC if is_simulated() => wall_time(),
+        libc::CLOCK_REALTIME if is_simulated() => skewed_time(),
         // SAFETY: the caller gives the guarantees that the system call needs.
         _ => return unsafe { libc::syscall(libc::SYS_clock_gettime, clock, time) as c_int },
     };
@@ -192,7 +215,7 @@ unsafe extern "C" fn statx(
         return 0;
     }
     if status.stx_mtime.tv_sec > (BEGIN + 365 * DAY).as_secs() as i64 {
-        let now = to_timespec(wall_time());
+        let now = to_timespec(skewed_time());
         let flags = flags & (libc::AT_EMPTY_PATH | libc::AT_SYMLINK_NOFOLLOW);
         // SAFETY: the kernel has just accepted the path, and the array has both times.
         unsafe { libc::utimensat(folder, path, [now; 2].as_ptr(), flags) };
