@@ -224,7 +224,7 @@ async fn topic_metrics_are_removed_with_the_last_partition() {
 
 // F-26
 #[tokio::test]
-async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
+async fn r18_follower_or_deposed_leader_reads_the_manifest_again() {
     let world = world_of(SETUP).await;
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
@@ -238,6 +238,9 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     write(&world, TIERED, 1).await;
     tier_all(&world, TIERED).await;
     assert_eq!(read(1).await.unwrap().end_offset, 2);
+    let deposed = follower.fresh();
+    deposed.set_write_epoch(Some(partition.leader_epoch()));
+    deposed.open().await.unwrap();
     let request = ExpireRequest {
         log_start_offset: 1,
         retention_ms: -1,
@@ -255,11 +258,14 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
             .unwrap();
     }
     // The old manifest still lists the missing object, so using it would cause a storage error.
-    let gone = read(0).await;
-    assert!(
-        matches!(gone, Err(TieringError::OutOfRange { .. })),
-        "{gone:?}"
-    );
+    for chain in [&follower, &deposed] {
+        let gone = chain.read(|remote| async move { remote.reader().read(0, 1, true).await });
+        let gone = gone.await;
+        assert!(
+            matches!(gone, Err(TieringError::OutOfRange { .. })),
+            "{gone:?}"
+        );
+    }
 }
 
 // H-10: the bucket can have the records of a transaction whose marker the leader does not have.

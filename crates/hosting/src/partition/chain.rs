@@ -75,7 +75,8 @@ impl Chain {
     }
 
     /// Runs `read` on the chain. If the records are missing, a handle that cannot write reloads the
-    /// manifest and retries, because the writer may have changed it.
+    /// manifest and retries, because the writer may have changed it. If an object is missing, so does a
+    /// leader, because it may be deposed without knowing it.
     pub async fn read<T, F: Future<Output = Result<T, TieringError>>>(
         &self,
         read: impl Fn(Arc<RemotePartition>) -> F,
@@ -83,14 +84,9 @@ impl Chain {
         let remote = self.open().await?;
         let known = remote.view().manifest().number;
         match read(Arc::clone(&remote)).await {
-            Err(error) if error.is_gone() && self.write_epoch().is_none() => {
-                self.refresh(Arc::clone(&remote), known).await?;
-                read(remote).await
-            }
-            // Compaction may have replaced the object, even that of a deposed leader.
             Err(error)
                 if error.missing_segment().is_some()
-                    && remote.view().manifest().cleaned_end() > 0 =>
+                    || error.is_gone() && self.write_epoch().is_none() =>
             {
                 self.refresh(Arc::clone(&remote), known).await?;
                 read(remote).await
