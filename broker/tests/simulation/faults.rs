@@ -128,7 +128,7 @@ impl Fault {
         ])
     }
 
-    /// It keeps a replica or the bucket behind the leader.
+    /// It makes a replica or the bucket lag.
     fn of_a_copy() -> Self {
         let node = one_of(&NODE_IDS);
         let end = one_of(&[End::Stop, End::Kill, End::LostLogDisk]);
