@@ -263,13 +263,13 @@ pub(crate) fn read_without_caching(
 /// Replaces a file atomically through a temporary file. With `sync`, the replacement is also atomic
 /// across a power loss.
 pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<(), LogError> {
-    let name = path.with_added_extension("tmp");
+    let name = || path.with_added_extension("tmp");
     let fail = |operation| move |e| LogError::io(operation, path, e);
     #[cfg(test)]
-    (handles::check(&name).and_then(|()| full_disk::check(&name))).map_err(fail("write"))?;
-    let draft = Draft::write(name.clone(), content, Readers::All).map_err(fail("write"))?;
+    (handles::check(&name()).and_then(|()| full_disk::check(&name()))).map_err(fail("write"))?;
+    let draft = Draft::write(name(), content, Readers::All).map_err(fail("write"))?;
     #[cfg(test)]
-    journal::created(&name, draft.file());
+    journal::created(&name(), draft.file());
     #[cfg(test)]
     journal::wrote(draft.file(), 0, content);
     if sync {
@@ -277,7 +277,7 @@ pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<()
     }
     draft.rename_to(path).map_err(fail("rename"))?;
     #[cfg(test)]
-    journal::renamed(&name, path);
+    journal::renamed(&name(), path);
     if sync {
         sync_parent(path)?;
     }
