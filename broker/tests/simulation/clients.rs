@@ -4,6 +4,7 @@ pub(crate) mod chores;
 pub(crate) mod client;
 mod consumer;
 mod job;
+mod member;
 pub(crate) mod names;
 pub(crate) mod operator;
 mod producer;
@@ -79,6 +80,8 @@ impl Workload {
     pub(crate) async fn consume(&self) {
         tokio::join!(
             consumer::consume(self),
+            member::stay(self),
+            member::stay(self),
             queue::work_off(self),
             reader::read_history(self),
             queries::keep_querying(self),

@@ -1,26 +1,23 @@
 //! The member of a consumer group. It follows one partition, and commits its position.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
-use strandline_env::random_uuid;
 use strandline_types::Offset;
+use strandline_wire::messages as m;
 use strandline_wire::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use strandline_wire::{ErrorCode, messages as m};
 
 use super::Workload;
 use super::client::{Client, KeyType, succeeded, text};
+use super::member::joining;
 use super::reader::Reader;
 use crate::oracle::topics::{EVENTS, Place};
-use crate::world::{pause, system};
+use crate::world::pause;
 
 const GROUP: &str = "readers";
 const PLACE: Place = EVENTS.place(0);
-/// The default of `group.consumer.session.timeout.ms`, less what the broker rounds off.
-const SESSION: Duration = Duration::from_secs(44);
 
 pub(super) async fn consume(workload: &Workload) {
     let mut reader = Reader::new(workload);
@@ -33,27 +30,11 @@ pub(super) async fn consume(workload: &Workload) {
 /// Joins, and works until the first failure.
 async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infallible> {
     let coordinator = reader.client.coordinator(GROUP, KeyType::Group).await?;
-    let member = text(&random_uuid().to_string());
-    let mut heartbeat = m::ConsumerGroupHeartbeatRequest::default()
-        .with_group_id(text(GROUP).into())
-        .with_member_id(member.clone())
-        .with_rebalance_timeout_ms(30_000)
-        .with_subscribed_topic_names(Some(vec![text(PLACE.topic.name).into()]))
-        .with_topic_partitions(Some(Vec::new()));
+    let mut heartbeat = joining(GROUP);
     let mut position = None;
-    let mut session_end = Duration::ZERO;
-    let disasters = workload.disasters.get();
     loop {
-        let sent_at = system::wall_time();
         let response = reader.client.call(coordinator, 1, &heartbeat).await?;
-        assert!(
-            response.error_code != ErrorCode::UnknownMemberId.code()
-                || session_end <= system::wall_time()
-                || workload.disasters.get() > disasters,
-            "evicted: the group has dropped a member within its session"
-        );
         succeeded(response.error_code)?;
-        session_end = sent_at + SESSION;
         heartbeat.member_epoch = response.member_epoch;
         let from = match position {
             Some(position) => position,
@@ -74,7 +55,7 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
         let topic = OffsetCommitRequestTopic::default().with_name(text(PLACE.topic.name).into());
         let commit = m::OffsetCommitRequest::default()
             .with_group_id(text(GROUP).into())
-            .with_member_id(member.clone())
+            .with_member_id(heartbeat.member_id.clone())
             .with_generation_id_or_member_epoch(heartbeat.member_epoch)
             .with_topics(vec![topic.with_partitions(vec![partition])]);
         workload.commits.borrow_mut().send(next);
