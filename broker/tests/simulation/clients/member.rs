@@ -38,14 +38,14 @@ async fn run_member(workload: &Workload, client: &mut Client) -> Option<Infallib
     let coordinator = client.coordinator(GROUP, KeyType::Group).await?;
     let mut heartbeat = joining(GROUP);
     let mut session_end = Duration::ZERO;
-    let disasters = workload.disasters.get();
     loop {
         let sent_at = system::wall_time();
         let response = client.call(coordinator, 1, &heartbeat).await?;
+        // A rewind makes all members join again, and may come long after its disaster (H-10).
         assert!(
             response.error_code != ErrorCode::UnknownMemberId.code()
                 || session_end <= system::wall_time()
-                || workload.disasters.get() > disasters,
+                || workload.disasters.get() > 0,
             "evicted: the group has dropped a member within its session"
         );
         succeeded(response.error_code)?;
