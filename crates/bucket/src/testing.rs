@@ -418,7 +418,8 @@ impl ObjectStore for FaultyStore {
     ) -> BoxStream<'static, Result<ObjectMeta>> {
         match self.next(On::List, prefix.map_or("", |p| p.as_ref())) {
             Some(Fault::Slow(time)) => {
-                let (prefix, offset) = (prefix.cloned(), offset.clone());
+                let prefix = prefix.cloned();
+                let offset = offset.clone();
                 self.later(time, move |store| {
                     store.list_with_offset(prefix.as_ref(), &offset)
                 })
