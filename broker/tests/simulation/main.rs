@@ -34,6 +34,9 @@ const FILES: &str = "SIMULATED_FILES";
 const LEVEL: &str = "STRANDLINE_TRACE";
 const STACK_BYTES: usize = 64 << 20;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[test]
 fn histories_keep_all_promises() {
     if let Ok(seed) = std::env::var(SEED) {

@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use strandline_env::DiskSpace;
@@ -83,7 +83,7 @@ impl Disk {
 
     /// Gives the changed files their simulated time. Otherwise they get that of the next look.
     pub(crate) fn stamp_files(&self) {
-        visit(&self.root, &mut |_| {});
+        visit(&self.root, &mut |path| drop(path.metadata()));
     }
 
     /// Releases the locks of a process that has ended.
@@ -173,9 +173,11 @@ impl PowerCut<'_> {
 fn entries_of(folder: &Path) -> io::Result<Entries> {
     let entries = fs::read_dir(folder)?.map(|entry| {
         let entry = entry?;
-        let metadata = entry.metadata()?;
-        let (inode, is_folder) = (metadata.ino(), metadata.is_dir());
-        Ok((entry.file_name(), Entry { inode, is_folder }))
+        let found = Entry {
+            inode: entry.ino(),
+            is_folder: entry.file_type()?.is_dir(),
+        };
+        Ok((entry.file_name(), found))
     });
     entries.collect()
 }

@@ -12,7 +12,7 @@ use strandline_env::simulation;
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 
 use super::machine::{Attached, Machine};
-use super::{draw, system};
+use super::{one_of, system};
 
 /// More turns than this without any time between them show an endless loop.
 const MAX_TURNS_AT_ONCE: u32 = 1_000_000;
@@ -105,16 +105,14 @@ pub(crate) fn run(is_done: impl Fn() -> bool) {
         let has_events = system::are_readable(descriptors);
         let is_due =
             |process: &Process| (process.next_timer()).is_some_and(|at| at <= system::passed());
-        let ready = (0..all.len()).filter(|at| has_events[*at] || is_due(all[*at]));
-        let ready = Vec::from_iter(ready);
-        if ready.is_empty() {
+        if !has_events.contains(&true) && !all.iter().any(|process| is_due(process)) {
             let next = all.iter().filter_map(|process| process.next_timer()).min();
             system::advance_to(next.unwrap());
             turns = 0;
-        } else {
-            all[ready[draw(0..ready.len() as u64) as usize]].take_turn();
-            turns += 1;
-            assert!(turns < MAX_TURNS_AT_ONCE, "no time passes");
         }
+        let ready = (0..all.len()).filter(|at| has_events[*at] || is_due(all[*at]));
+        one_of(&Vec::from_iter(ready.map(|at| all[at]))).take_turn();
+        turns += 1;
+        assert!(turns < MAX_TURNS_AT_ONCE, "no time passes");
     }
 }

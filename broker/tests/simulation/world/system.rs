@@ -189,8 +189,7 @@ unsafe extern "C" fn epoll_wait(
     if let Some(waker) = ON_IDLE.take() {
         waker.wake();
     }
-    // The wake-up may have caused an event, which must not count as new work.
-    wait(0)
+    0
 }
 
 /// Gives a file that the kernel has stamped since the last call the simulated time. It has no time of
