@@ -9,6 +9,7 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 
 import wire
+from faulty_store import EXPECTED_WITHOUT_THE_STORE, RESET, FaultyStore
 from operated import COLD, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, eventually, succeeded
 
 NO_CUTS = {"strandline.recovery.interval.ms": 0, "transaction.state.log.num.partitions": 2}
@@ -18,8 +19,9 @@ TORN = "transactions are possibly torn"
 
 
 @pytest.fixture
-def expected_lines():
-    return [*EXPECTED_AFTER_LOST_LOGS, "truncat", "ends below its recovery point", "that its coordinator has lost"]
+def expected_lines(expected_lines):
+    after_a_cut = ["truncat", "ends below its recovery point", "that its coordinator has lost"]
+    return [*expected_lines, *EXPECTED_AFTER_LOST_LOGS, *after_a_cut]
 
 
 def producer_of(site, name="payer"):
@@ -94,6 +96,28 @@ def test_a_power_cut_fences_the_producers_and_a_kill_does_not(operate, size):
     site.await_line("fenced a producer", "payer")
     commit(site, producer_of(site), "payments")
     assert not site.cluster.logged(TORN)
+
+
+@pytest.mark.expected_lines(*EXPECTED_WITHOUT_THE_STORE)
+def test_replicas_that_are_added_after_a_power_cut_spare_no_producer(operate, s3):
+    with FaultyStore(s3) as store:
+        site = operate(3, store.settings() | {"transaction.state.log.num.partitions": 1}, roles=ONE_VOTER).start()
+        site.create("payments", replicas=[1])
+        producer = producer_of(site)
+        site.assign("__transaction_state", [2])
+        send(producer, "payments")
+        site.kill(2)
+        change_boot_id(site, 2)
+        # The outage keeps the coordinator's partition waiting for its restore.
+        store.hook = lambda _: RESET
+        site.spawn(2)
+        site.await_line("not restored from the bucket yet", "__transaction_state-0")
+        assert wire.reassign(site.bootstrap, "__transaction_state", 0, [2, 3]) == 0
+        eventually(lambda: list(site.disk(3, "log").glob("__transaction_state-0")), "the new replica")
+        store.hook = None
+        with pytest.raises(KafkaException) as raised:
+            producer.commit_transaction(LIMIT_S)
+        assert raised.value.args[0].code() == KafkaError._FENCED
 
 
 def test_a_remount_aborts_transactions_and_a_new_container_or_owner_does_not(operate, tmp_path):

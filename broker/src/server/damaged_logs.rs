@@ -59,7 +59,7 @@ impl Unloaded {
                 let has_answers = repair_unloaded(dir, &partition, topic, is_dense, tier, io).await;
                 let is_replicated = topic
                     .partition(partition.partition)
-                    .is_some_and(|state| state.replicas.len() > 1);
+                    .is_some_and(|state| state.replication_factor() > 1);
                 may_give_up = is_replicated || has_answers && tier.is_some();
             }
             let of = Arc::clone(dir);

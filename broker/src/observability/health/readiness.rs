@@ -64,7 +64,7 @@ fn lack(
     };
     match log() {
         // Only an operator can bring back a partition's single replica.
-        LocalLog::Failed if partition.replicas.len() == 1 => None,
+        LocalLog::Failed if partition.replication_factor() == 1 => None,
         LocalLog::Failed => Some("the local log is offline".to_owned()),
         LocalLog::NotOpen if leader == me => {
             Some("opening the log, or comparing it with the bucket".to_owned())

@@ -302,8 +302,8 @@ impl ReplicaManager {
             .last_rewind(key.0, key.1)
             .map(|rewind| (rewind.leader_epoch, rewind.report.is_some()));
         let unsettled_replicas = &self.broker_context.unsettled_replicas;
-        // With other replicas, an unsettled one leads only after an unclean election.
-        let is_unsettled = image.replicas.len() < 2 && unsettled_replicas.contains(key)
+        // With other replicas, an unsettled one leads only after an unclean election. Those that are being added may have come later.
+        let is_unsettled = image.replication_factor() < 2 && unsettled_replicas.contains(key)
             || unsettled_replicas.distrusts_isr(key);
         last.is_some_and(|rewind| !rewind.1)
             || last.map(|rewind| rewind.0) < image.unclean_epoch()
