@@ -167,6 +167,34 @@ def test_no_query_counts_the_earlier_rows_once_a_command_has_given_the_name(undo
             assert days <= blocked
 
 
+def test_a_table_stays_if_its_topic_is_deleted_during_a_survey_of_its_folder():
+    with contextlib.ExitStack() as stack:
+        store = stack.push(SlowTables())
+        store.admit = lambda request: hold(request.query.get("prefix", ""))
+        is_armed, is_held, is_released, has_ended = (threading.Event() for _ in range(4))
+        stack.callback(is_released.set)
+
+        def hold(prefix):
+            if is_armed.is_set() and prefix.endswith("/tables/sales/"):
+                is_held.set()
+                is_released.wait(LIMIT_S)
+            elif is_released.is_set() and re.search("/moved-tables/.*/shared", prefix):
+                has_ended.set()
+
+        with Strandline({**FAST_TIERING, **store.settings("s3://strandline/tests")}, store.environment()) as broker:
+            load.create(broker, "sales", 1, **PROMPT_TABLE)
+            load.send(broker, "sales", [{"partition": 0, "key": None, "headers": [], "value": "1", "timestamp": DAY_MS}])
+            wait_until(lambda: store.days("part"), "the file", LIMIT_S)
+            broker.terminate()
+            is_armed.set()
+            broker.start()
+            assert is_held.wait(LIMIT_S)
+            wire.delete_topic(broker.bootstrap, "sales")
+            is_released.set()
+            assert has_ended.wait(LIMIT_S)
+            assert store.days("part")
+
+
 def test_only_one_creation_waits_for_a_store_that_hangs():
     with contextlib.ExitStack() as stack:
         store = stack.push(StorePath(Bucket(), 0))

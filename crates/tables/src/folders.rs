@@ -372,8 +372,12 @@ fn waiting_reason(image: &Image, former: TopicId) -> String {
     }
 }
 
-/// Returns the keys of the last topic with this name, if it is in its undo window.
+/// Returns the keys of the topic that had the name before `own`, if it is in its undo window.
 fn last_deleted(image: &Image, own: &TableKeys) -> Option<TableKeys> {
+    // The last one may be `own` itself by now, whose files must stay.
+    if !has_name(image, own) {
+        return None;
+    }
     let kept = image.undo().topics();
     let last = kept
         .filter(|kept| kept.name.as_str() == own.topic && kept.source.is_none())
