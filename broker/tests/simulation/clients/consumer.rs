@@ -2,12 +2,12 @@
 
 use std::convert::Infallible;
 
-use strandline_types::Offset;
 use strandline_wire::messages as m;
 use strandline_wire::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use strandline_wire::messages::offset_fetch_response::OffsetFetchResponsePartition;
 
 use super::Workload;
 use super::client::{Client, KeyType, succeeded, text};
@@ -40,7 +40,8 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
             Some(position) => position,
             None => {
                 // The join has proved that this coordinator is not a deposed one.
-                let committed = committed(&mut reader.client, coordinator, GROUP, PLACE).await?;
+                let commit = committed(&mut reader.client, coordinator, GROUP, PLACE).await?;
+                let committed = commit.committed_offset;
                 workload.commits.borrow().check(committed);
                 let offsets = reader.offsets(PLACE).await?;
                 committed.max(offsets.start).min(offsets.end)
@@ -66,13 +67,13 @@ async fn run_member(workload: &Workload, reader: &mut Reader<'_>) -> Option<Infa
     }
 }
 
-/// Returns a group's stable offset, or -1.
+/// Returns a group's stable commit. Without one, its offset is -1.
 pub(crate) async fn committed(
     client: &mut Client,
     coordinator: i32,
     group: &str,
     place: Place,
-) -> Option<Offset> {
+) -> Option<OffsetFetchResponsePartition> {
     let topic = OffsetFetchRequestTopic::default()
         .with_name(text(place.topic.name).into())
         .with_partition_indexes(vec![place.partition]);
@@ -80,8 +81,8 @@ pub(crate) async fn committed(
         .with_group_id(text(group).into())
         .with_require_stable(true)
         .with_topics(Some(vec![topic]));
-    let response = client.call(coordinator, 7, &request).await?;
+    let mut response = client.call(coordinator, 7, &request).await?;
     succeeded(response.error_code)?;
-    let partition = &response.topics[0].partitions[0];
-    succeeded(partition.error_code).map(|()| partition.committed_offset)
+    let partition = response.topics[0].partitions.remove(0);
+    succeeded(partition.error_code).map(|()| partition)
 }

@@ -1,9 +1,8 @@
-//! A transactional producer. Each transaction also commits its own number as the offset of a group.
+//! A transactional producer. Each transaction also commits an offset of a group, with its own number as the metadata.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use strandline_types::Offset;
 use strandline_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use strandline_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
@@ -93,7 +92,7 @@ impl Instance<'_> {
             self.add_partition(place).await?;
             self.producer.write(place, Some(transaction)).await?;
         }
-        self.commit_offset(transaction as Offset).await?;
+        self.commit_offset(transaction).await?;
         pause(if chance(10) { 0..30_000 } else { 0..1500 }).await;
         let is_commit = chance(70);
         let request = m::EndTxnRequest::default()
@@ -172,7 +171,7 @@ impl Instance<'_> {
         added.await.map(drop)
     }
 
-    async fn commit_offset(&mut self, offset: Offset) -> Option<()> {
+    async fn commit_offset(&mut self, transaction: usize) -> Option<()> {
         let name = self.job.name;
         if !self.job.bumps_epoch {
             let request = m::AddOffsetsToTxnRequest::default()
@@ -182,9 +181,11 @@ impl Instance<'_> {
                 .with_group_id(text(name).into());
             self.ask(3, &request, |it| it.error_code).await?;
         }
+        // A rewind would lower any other offset than 0.
         let partition = TxnOffsetCommitRequestPartition::default()
             .with_partition_index(JOB_PLACE.partition)
-            .with_committed_offset(offset);
+            .with_committed_offset(0)
+            .with_committed_metadata(Some(text(&transaction.to_string())));
         let topic =
             TxnOffsetCommitRequestTopic::default().with_name(text(JOB_PLACE.topic.name).into());
         let request = m::TxnOffsetCommitRequest::default()

@@ -32,9 +32,10 @@ impl Queries {
     pub(crate) async fn rows(&self, folder: &str) -> Option<Vec<Row>> {
         let prefix = format!("tables/{folder}/");
         let listed = self.bucket.list(&prefix, None).await.unwrap();
-        let keys = listed.into_iter().map(|object| object.key);
+        let keys = Vec::from_iter(listed.into_iter().map(|object| object.key));
+        tracing::debug!(folder, ?keys, "a query");
         let mut rows = Vec::new();
-        for key in keys.filter(|key| key.ends_with(".parquet")) {
+        for key in keys.into_iter().filter(|key| key.ends_with(".parquet")) {
             if !self.files.borrow().contains_key(&key) {
                 let file = self.bucket.get(&key).await.ok()?;
                 self.files.borrow_mut().insert(key.clone(), rows_in(file));
@@ -77,10 +78,14 @@ pub(crate) async fn query(workload: &Workload) {
     }
 }
 
-/// Returns `Some` if all queries succeed, and agree with these whereabouts.
+/// Returns `Some` if the queries of all topics succeed, and all agree with these whereabouts.
 pub(super) async fn find(workload: &Workload, whereabouts: Whereabouts) -> Option<()> {
     for folder in FOLDERS {
-        let rows = workload.queries.rows(folder).await?;
+        let rows = match workload.queries.rows(folder).await {
+            // Blockers can stay under a name that no topic has.
+            None if folder == OTHER_NAME && whereabouts != Whereabouts::In(OTHER_NAME) => continue,
+            rows => rows?,
+        };
         let ledger = &workload.ledger.borrow();
         let fault = (workload.table.borrow()).fault_of(ledger, whereabouts, folder, &rows);
         fault.is_none().then_some(())?;

@@ -144,17 +144,18 @@ async fn await_queue(workload: &Workload) {
     .await;
 }
 
-/// The group's offset is the number of the last committed transaction.
+/// The group's commit has the number of the last committed transaction.
 async fn check_job_offset(workload: &Workload, job: &str) {
-    let found = eventually("the offset of the transactions", async || {
+    let commit = eventually("the offset of the transactions", async || {
         let mut client = Client::default();
         let coordinator = client.coordinator(job, KeyType::Group).await?;
         committed(&mut client, coordinator, job, JOB_PLACE).await
     })
     .await;
+    let found = commit.metadata.and_then(|number| number.parse().ok());
     let transactions = &mut workload.ledger.borrow_mut().transactions;
     for number in transactions.of(job) {
-        match (number as Offset).cmp(&found) {
+        match Some(number).cmp(&found) {
             Ordering::Less => {}
             Ordering::Equal => transactions.decide(number, Outcome::Committed, "its group"),
             Ordering::Greater => transactions.decide(number, Outcome::Aborted, "its group"),

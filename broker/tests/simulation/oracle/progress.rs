@@ -6,6 +6,7 @@ use std::time::Duration;
 use strandline_types::Offset;
 
 use super::ledger::Number;
+use super::topics::EVENTS;
 use crate::world::system;
 
 /// The commits of one group in one partition.
@@ -13,6 +14,9 @@ use crate::world::system;
 pub(crate) struct Commits {
     /// It is `None` if any offset is right, as before the first commit and after a disaster.
     acknowledged: Option<Offset>,
+    /// The group may lose that offset from this wall time on, if it is empty. It keeps it as long as its topic keeps records.
+    expiry: Duration,
+    last_sent_at: Duration,
     /// These may still arrive, also after later ones.
     unanswered: Vec<Offset>,
 }
@@ -20,16 +24,19 @@ pub(crate) struct Commits {
 impl Commits {
     pub(crate) fn send(&mut self, offset: Offset) {
         self.unanswered.push(offset);
+        self.last_sent_at = system::wall_time();
     }
 
     pub(crate) fn acknowledge_last(&mut self) {
         self.acknowledged = self.unanswered.pop();
+        self.expiry = self.last_sent_at + EVENTS.retention.unwrap();
     }
 
     pub(crate) fn check(&self, found: Offset) {
         assert!(
             self.acknowledged.is_none_or(|offset| offset == found)
-                || self.unanswered.contains(&found),
+                || self.unanswered.contains(&found)
+                || found == -1 && system::may_seem_past(self.expiry),
             "offset lost: the group is at {found}, after {self:?}"
         );
     }
