@@ -175,10 +175,12 @@ impl RemoteTier {
 
     /// Blocks the days whose files are not yet at `own`, and returns their partitions.
     /// If there are none, it removes the blockers of all moves, so call it again once they have returned.
+    /// `restore_stamp` identifies the topic's last undelete.
     pub async fn guard_return(
         &self,
         own: &TableKeys,
         partition_count: usize,
+        restore_stamp: i64,
     ) -> Result<Vec<i32>, TieringError> {
         let bucket = self.bucket();
         loop {
@@ -192,7 +194,9 @@ impl RemoteTier {
             if !away.is_empty() {
                 let (partitions, days): (Vec<_>, Vec<_>) = away.into_iter().unzip();
                 let days = BTreeSet::from_iter(days.into_iter().flatten());
-                blockers.cover(bucket, Direction::Returning, days).await?;
+                blockers
+                    .cover(bucket, Direction::Returning { restore_stamp }, days)
+                    .await?;
                 return Ok(partitions);
             }
             if blockers.is_empty() {

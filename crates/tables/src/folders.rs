@@ -299,8 +299,10 @@ impl Folders {
         let Some(topic) = image.topics().by_id(own.topic_id) else {
             return Ok(Vec::new());
         };
+        let restored = image.rewind_history().restored(own.topic_id);
+        let stamp = restored.map_or(0, |restored| restored.stamp);
         self.tier()?
-            .guard_return(own, topic.partitions().len())
+            .guard_return(own, topic.partitions().len(), stamp)
             .await
     }
 

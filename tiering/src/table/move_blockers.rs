@@ -30,7 +30,10 @@ pub(super) const SOURCES: &str = "blockers";
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Direction {
     Leaving,
-    Returning,
+    /// Each return has its own too, because the blockers of an unfinished one go with those for leaving.
+    Returning {
+        restore_stamp: i64,
+    },
 }
 
 /// The blockers of moves and their sources, as one listing of a table's prefix has found them.
@@ -74,7 +77,9 @@ impl<'a> MoveBlockers<'a> {
     ) -> Result<(), TieringError> {
         let start = match direction {
             Direction::Leaving => format!("{NAME_START}leaving-"),
-            Direction::Returning => format!("{NAME_START}returning-"),
+            Direction::Returning { restore_stamp } => {
+                format!("{NAME_START}returning-{restore_stamp}-")
+            }
         };
         let own = self.keys.iter().filter(|key| name(key).starts_with(&start));
         let covered: HashSet<_> = own

@@ -55,12 +55,35 @@ async fn a_deletion_during_an_update_of_the_catalogue_leaves_the_files() {
     assert_eq!(world.store.rows(), rows);
 }
 
+/// A broker that clears the folder may be about to remove those of the first return.
+#[tokio::test(start_paused = true)]
+async fn a_second_return_gets_blockers_of_its_own() {
+    let mut rng = StdRng::seed_from_u64(0);
+    let world = random_world(0, &mut rng);
+    world.settings.lock().is_converting = true;
+    world.store.heal();
+    let leader = Leader::start(&world, 0).await;
+    write(&world, &leader, &mut rng).await;
+    world.log.lock().end_transactions(&mut rng);
+    leader.upload().await;
+    leader.finish().await;
+    leader.crash();
+    *world.topic.lock() = "other".to_owned();
+    let blockers_after = async |restore_stamp| {
+        assert_eq!(guard_return(&world, restore_stamp).await, [PARTITION]);
+        world.store.keys("blocker-returning").len()
+    };
+    let first = blockers_after(1).await;
+    assert_eq!(blockers_after(1).await, first);
+    assert_eq!(blockers_after(2).await, 2 * first);
+}
+
 /// Returns the partitions whose files are away.
-async fn guard_return(world: &World) -> Vec<i32> {
+async fn guard_return(world: &World, restore_stamp: i64) -> Vec<i32> {
     let tier = world.tier(100);
     let keys = world.table().keys;
     loop {
-        if let Ok(away) = tier.guard_return(&keys, PARTITIONS).await {
+        if let Ok(away) = tier.guard_return(&keys, PARTITIONS, restore_stamp).await {
             return away;
         }
     }
@@ -101,7 +124,7 @@ async fn history(seed: u64) {
         if world.iceberg.is_none() && rng.random() {
             *world.topic.lock() = format!("t{last_epoch}");
         }
-        guard_return(&world).await;
+        guard_return(&world, last_epoch.into()).await;
         folders.insert(world.table().keys);
         leaders.push(Leader::start(&world, last_epoch + 1).await);
     }
@@ -113,7 +136,7 @@ async fn history(seed: u64) {
     leaders.iter().for_each(Leader::crash);
     last.finish().await;
     // Stale brokers and crashes have left blockers. The next topic with each name removes them.
-    assert_eq!(guard_return(&world).await, [0; 0]);
+    assert_eq!(guard_return(&world, DELETIONS as i64).await, [0; 0]);
     folders.remove(&world.table().keys);
     let renamed = Arc::new(Mutex::new(Some(FormerTopic::Renamed)));
     for keys in folders {
