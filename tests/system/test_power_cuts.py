@@ -10,7 +10,7 @@ from confluent_kafka import KafkaError, KafkaException, Producer
 
 import wire
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, RESET, FaultyStore
-from operated import COLD, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, eventually, succeeded
+from operated import COLD, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, eventually, numbered, succeeded
 
 NO_CUTS = {"strandline.recovery.interval.ms": 0, "transaction.state.log.num.partitions": 2}
 ONE_COORDINATOR = NO_CUTS | {"transaction.state.log.num.partitions": 1}
@@ -118,6 +118,30 @@ def test_replicas_that_are_added_after_a_power_cut_spare_no_producer(operate, s3
         with pytest.raises(KafkaException) as raised:
             producer.commit_transaction(LIMIT_S)
         assert raised.value.args[0].code() == KafkaError._FENCED
+
+
+@pytest.mark.parametrize(("trimmed", "is_flushed"), [(10, True), (40, True), (40, False)])
+def test_a_trim_in_the_cut_outlasts_a_power_cut(operate, trimmed, is_flushed):
+    """The log is put back as a follower would have it, which flushes its new start only later."""
+    site = operate(1).start()
+    site.create("payments")
+    site.write("payments", numbered("first"))
+    site.write("payments", numbered("second"))
+    site.stop(1)
+    folder = site.disk(1, "log")
+    files = [folder / "log-start-offset-checkpoint", *(folder / "payments-0").iterdir()]
+    before = {path: path.read_bytes() for path in files}
+    site.start().await_whole()
+    assert not site.delete_records("payments", trimmed)
+    site.cut()
+    site.kill()
+    for path in (folder / "payments-0").iterdir():
+        path.unlink()
+    for path, content in before.items():
+        path.write_bytes(content if is_flushed or path.suffix != ".log" else content[:-1])
+    change_boot_id(site, 1)
+    site.start().await_whole()
+    assert [site.offset("payments", it) for it in (wire.EARLIEST, wire.LATEST)] == [trimmed, 40]
 
 
 def test_a_remount_aborts_transactions_and_a_new_container_or_owner_does_not(operate, tmp_path):

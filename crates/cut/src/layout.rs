@@ -78,6 +78,11 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
+    /// Returns `true` if all records of this log were deleted at the cut. Those of a later leader may have reused the offsets.
+    pub fn is_deleted_in(self, saved: &CutLog) -> bool {
+        self.offset <= saved.log_start_offset && self.epoch <= saved.leader_epoch
+    }
+
     /// Returns `true` if the cut has records or offsets that come after this log's, or replace them.
     /// `epoch_at` returns the epoch of the log's record at an offset.
     pub fn is_before(
@@ -88,7 +93,7 @@ impl LogEnd {
     ) -> bool {
         let last = saved.pieces.last();
         let Some(last) = last.filter(|piece| piece.next_offset > tiered_end) else {
-            return self.is_empty && self.offset < saved.end_offset;
+            return (self.is_empty || self.is_deleted_in(saved)) && self.offset < saved.end_offset;
         };
         // Records of a later epoch than the cut's are not always newer. A still later leader may have
         // truncated them elsewhere, and committed the cut's.
@@ -238,5 +243,12 @@ mod tests {
         };
         assert!(is_before(&cut, (6, 6), 12, 10) && is_before(&cut, (6, 6), 25, 10));
         assert!(!is_before(&cut, (5, 6), 25, 10) && !is_before(&cut, (8, 8), 12, 10));
+        let trimmed = CutLog {
+            log_start_offset: 20,
+            pieces: Vec::new(),
+            ..cut
+        };
+        assert!(is_before(&trimmed, (7, 7), 19, 10));
+        assert!(!is_before(&trimmed, (7, 7), 20, 10) && !is_before(&trimmed, (8, 8), 19, 10));
     }
 }

@@ -93,10 +93,13 @@ impl CutLoad<'_> {
         let tiered_end = self.tiered.as_ref().map_or(0, |tiered| tiered.next_offset);
         if !is_ahead(saved, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
-            if end.is_empty
-                && (log.start().stored_offset() + 1..=end.offset).contains(&saved.log_start_offset)
-            {
-                self.finish(&log).await?;
+            let start = saved.log_start_offset;
+            // A later leader may have reused the offsets.
+            let has_same_records = end.is_empty
+                || (log.epochs().epoch_for_offset(start - 1))
+                    .is_some_and(|epoch| Some(epoch) <= saved.leader_epoch);
+            if has_same_records && (log.start().stored_offset() + 1..=end.offset).contains(&start) {
+                self.delete_before_start(&log).await?;
             }
             return Ok(log);
         }
@@ -167,7 +170,7 @@ impl CutLoad<'_> {
         let layout = self.layout(start, tiered_end);
         self.check_chain(&layout)?;
         let end = end_of(log);
-        let mut is_contained = false;
+        let mut is_contained = end.is_deleted_in(self.saved);
         for piece in &layout.pieces {
             let headers = self
                 .cut_store
@@ -334,24 +337,35 @@ impl CutLoad<'_> {
 
     /// Makes the records durable and committed, and deletes those that were deleted at the cut.
     async fn finish(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
-        let log = Arc::clone(log);
-        let start = self.saved.log_start_offset;
         let is_compacted = self.saved.content == Content::Compacted;
-        let flushed = Arc::clone(&log);
+        let flushed = Arc::clone(log);
         self.host
             .io
             .run(move || flushed.flusher().flush_appended())
             .await??;
+        if log.written_end_offset() < log.log_end_offset() {
+            return Err(LogError::DiskFull(log.log_dir()).into());
+        }
+        self.delete_before_start(log).await?;
+        let log = Arc::clone(log);
         on_disk(self.host, self.queued, move |_, _| {
-            if log.written_end_offset() < log.log_end_offset() {
-                return Err(LogError::DiskFull(log.log_dir()).into());
-            }
             if is_compacted {
                 log.compaction()
                     .note_removed_tombstones(log.log_end_offset())?;
             }
             log.set_high_watermark(log.log_end_offset());
+            Ok(())
+        })
+        .await
+    }
+
+    /// Deletes the records that were deleted at the cut.
+    async fn delete_before_start(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
+        let log = Arc::clone(log);
+        let start = self.saved.log_start_offset;
+        on_disk(self.host, self.queued, move |_, _| {
             if start > log.start().stored_offset() {
+                log.set_high_watermark(start);
                 log.start().advance_to(start)?;
                 log.start().persist()?;
             }
