@@ -46,7 +46,10 @@ impl ObjectRepair<'_> {
                 Err(error) if error.damaged_key().is_some() => {}
                 checked => return checked.map(|()| true),
             }
-            // Retention or compaction may have removed it in the meantime.
+            // Retention or compaction may have removed it in the meantime, also on a deposed leader.
+            if matches!(object, ChainObject::Segment(_)) {
+                remote.chain().refresh().await?;
+            }
             if remote.scrubber().find_object(key).await?.is_none() {
                 return Ok(true);
             }
