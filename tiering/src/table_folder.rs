@@ -175,12 +175,13 @@ impl RemoteTier {
 
     /// Blocks the days whose files are not yet at `own`, and returns their partitions.
     /// If there are none, it removes the blockers of all moves, so call it again once they have returned.
-    /// `restore_stamp` identifies the topic's last undelete.
-    pub async fn guard_return(
+    /// `restore_stamp` identifies the topic's last undelete. `has_name` asks the newest metadata whether the topic still has this folder.
+    pub async fn guard_return<F: Future<Output = bool>>(
         &self,
         own: &TableKeys,
         partition_count: usize,
         restore_stamp: i64,
+        has_name: impl Fn() -> F,
     ) -> Result<Vec<i32>, TieringError> {
         let bucket = self.bucket();
         loop {
@@ -201,6 +202,10 @@ impl RemoteTier {
             }
             if blockers.is_empty() {
                 return Ok(Vec::new());
+            }
+            // The next topic with the name adds its blockers before it marks the chains.
+            if !has_name().await {
+                return Err(TieringError::TableChanged);
             }
             blockers.remove(bucket).await?;
         }

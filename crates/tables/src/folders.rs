@@ -301,8 +301,12 @@ impl Folders {
         };
         let restored = image.rewind_history().restored(own.topic_id);
         let stamp = restored.map_or(0, |restored| restored.stamp);
+        let has_its_name = || async {
+            self.host.controller.has_newest_metadata().await
+                && has_name(&self.metadata.image(), own)
+        };
         self.tier()?
-            .guard_return(own, topic.partitions().len(), stamp)
+            .guard_return(own, topic.partitions().len(), stamp, has_its_name)
             .await
     }
 

@@ -30,6 +30,53 @@ pub(super) async fn tier_once(world: &World) -> bool {
         .unwrap()
 }
 
+/// Returns a chain in this store, to which the tiered partition's leader may write.
+fn chain_in(store: &Arc<FaultyStore>, world: &World) -> Chain {
+    let registry = &mut Registry::default();
+    let bucket = Bucket::over_store(Arc::clone(store), BucketOptions::default(), registry);
+    let options = RemoteTierOptions::new(bucket, "cluster", BrokerId(1), "/nowhere".into());
+    let tier = RemoteTier::open(options, registry).unwrap();
+    let id = RemotePartitionId {
+        topic_id: TopicId(uuid::Uuid::from_u128(1)),
+        topic: TOPICS[TIERED].to_owned(),
+        partition: 0,
+    };
+    let chain = Chain::new(Some(Arc::new(tier)), id);
+    chain.set_write_epoch(Some(world.partition(TIERED).leader_epoch()));
+    chain
+}
+
+#[tokio::test]
+async fn a_late_commit_of_an_upload_does_not_delay_the_newer_records() {
+    const OVERDUE_MS: u64 = 2 * 86_400_000;
+    let world = world_of(Setup {
+        local_retention_bytes: -1,
+        ..SETUP
+    })
+    .await;
+    let store = FaultyStore::in_memory();
+    let chain = chain_in(&store, &world);
+    let partition = world.partition(TIERED);
+    let epoch = partition.leader_epoch();
+    let io = &world.broker().io;
+    let turn = async || {
+        TierTurn::new(&partition, epoch, chain.clone(), io)
+            .run()
+            .await
+    };
+    write(&world, TIERED, 1).await;
+    turn().await.unwrap();
+    world.advance(OVERDUE_MS);
+    store.plan(On::Put, "/manifest/", [Some(Fault::Denied)]);
+    assert!(turn().await.is_err());
+
+    write(&world, TIERED, 1).await;
+    world.advance(OVERDUE_MS);
+    store.heal();
+    while turn().await.unwrap() {}
+    assert_eq!(chain.open().await.unwrap().view().end_offset(), Some(2));
+}
+
 // L-5: with zero local retention, the log rolls at each retention check, not at each tiering run.
 #[tokio::test]
 async fn zero_local_retention_does_not_roll_on_each_upload() {
@@ -98,20 +145,9 @@ async fn failed_expiry_does_not_block_uploads() {
     })
     .await;
     let store = FaultyStore::in_memory();
-    let options = BucketOptions::default();
-    let registry = &mut Registry::default();
-    let bucket = Bucket::over_store(Arc::clone(&store), options, registry);
-    let options = RemoteTierOptions::new(bucket, "cluster", BrokerId(1), "/nowhere".into());
-    let tier = RemoteTier::open(options, registry).unwrap();
-    let id = RemotePartitionId {
-        topic_id: TopicId(uuid::Uuid::from_u128(1)),
-        topic: TOPICS[TIERED].to_owned(),
-        partition: 0,
-    };
+    let chain = chain_in(&store, &world);
     let partition = world.partition(TIERED);
     let epoch = partition.leader_epoch();
-    let chain = Chain::new(Some(Arc::new(tier)), id);
-    chain.set_write_epoch(Some(epoch));
     let remote = chain.open().await.unwrap();
     for at in 0..3 {
         write(&world, TIERED, 1).await;

@@ -64,7 +64,6 @@ impl Uploader<'_> {
         else {
             return Ok(0);
         };
-        let ends_segment = range.ends_segment();
         let ranges = self.with_backlog(range.clone(), plan).await;
         match self.upload(&range, &ranges[1..], plan.limit, expiry).await {
             // An earlier upload of this range may have succeeded although it returned an error. If
@@ -77,8 +76,11 @@ impl Uploader<'_> {
             }
             uploaded => uploaded?,
         }
+        // The upload may only have committed the object of an earlier attempt.
+        let is_partial = self.remote.view().end_offset() < Some(range.next_offset());
+        let may_leave_records = range.ends_segment() || is_partial;
         self.partition
-            .with_progress(self.epoch, |progress| progress.uploaded(ends_segment));
+            .with_progress(self.epoch, |progress| progress.uploaded(may_leave_records));
         Ok(ranges.len())
     }
 

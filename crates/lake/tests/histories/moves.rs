@@ -55,9 +55,8 @@ async fn a_deletion_during_an_update_of_the_catalogue_leaves_the_files() {
     assert_eq!(world.store.rows(), rows);
 }
 
-/// A broker that clears the folder may be about to remove those of the first return.
-#[tokio::test(start_paused = true)]
-async fn a_second_return_gets_blockers_of_its_own() {
+/// Returns a healthy world whose table has files, and no leader.
+async fn world_with_files() -> Arc<World> {
     let mut rng = StdRng::seed_from_u64(0);
     let world = random_world(0, &mut rng);
     world.settings.lock().is_converting = true;
@@ -68,6 +67,25 @@ async fn a_second_return_gets_blockers_of_its_own() {
     leader.upload().await;
     leader.finish().await;
     leader.crash();
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_return_keeps_the_blockers_of_the_next_topic() {
+    let world = world_with_files().await;
+    let tier = world.tier(100);
+    let keys = world.table().keys;
+    let is_deleted = || async { Some(FormerTopic::Deleted(Vec::new())) };
+    assert!(tier.block_former_table(&keys, is_deleted).await.unwrap());
+    let late = tier.guard_return(&keys, PARTITIONS, 0, || async { false });
+    assert!(late.await.is_err());
+    assert!(tier.is_table_blocked(&keys).await.unwrap());
+}
+
+/// A broker that clears the folder may be about to remove those of the first return.
+#[tokio::test(start_paused = true)]
+async fn a_second_return_gets_blockers_of_its_own() {
+    let world = world_with_files().await;
     *world.topic.lock() = "other".to_owned();
     let blockers_after = async |restore_stamp| {
         assert_eq!(guard_return(&world, restore_stamp).await, [PARTITION]);
@@ -83,7 +101,10 @@ async fn guard_return(world: &World, restore_stamp: i64) -> Vec<i32> {
     let tier = world.tier(100);
     let keys = world.table().keys;
     loop {
-        if let Ok(away) = tier.guard_return(&keys, PARTITIONS, restore_stamp).await {
+        if let Ok(away) = tier
+            .guard_return(&keys, PARTITIONS, restore_stamp, || async { true })
+            .await
+        {
             return away;
         }
     }

@@ -105,11 +105,11 @@ impl Progress {
         }
     }
 
-    /// Records an upload. If it ended at a segment boundary, the next wait counts from the first
-    /// append to the next segment. Otherwise the upload covered all available records, so the wait
+    /// Records an upload. If it may have left records, as at a segment boundary, the next wait counts from the first
+    /// append to their segment. Otherwise the upload covered all available records, so the wait
     /// counts from when the broker sees the next one.
-    pub fn uploaded(&mut self, ends_segment: bool) {
-        self.waiting = if ends_segment {
+    pub fn uploaded(&mut self, may_leave_records: bool) {
+        self.waiting = if may_leave_records {
             Waiting::Unknown
         } else {
             Waiting::NoRecord
