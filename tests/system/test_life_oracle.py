@@ -204,6 +204,14 @@ def test_trimmed_records_leave_the_log_and_then_the_bucket():
     assert [rules(space.judge_bucket(ledger, {"object": it}, 7 * DAY)) for it in ({0}, {0, 1})] == [["removed_stays"], []]
 
 
+def test_an_object_may_stay_for_the_marker_at_which_a_trim_ends():
+    ledger = written("ab", retention_s=NEVER)
+    ledger.trims[PLACE] = (2, 50)
+    for write in ledger.writes.values():
+        write.removed_time = 100
+    assert [rules(space.judge_bucket(ledger, {"object": it}, 7 * DAY)) for it in ({0}, {0, 1})] == [["removed_stays"], []]
+
+
 def after_power_cut(ledger, **terms):
     """The last cut was at the time 0.5, and the power went at 10."""
     ledger.add_risks([Risk(PLACE, 0.5, 10, is_power_cut=True, **terms)])

@@ -48,17 +48,28 @@ def expiries(ledger: Ledger) -> dict[Write, float]:
     return found
 
 
+def before_markers(ledger: Ledger) -> set[Write]:
+    """Returns the last trimmed write of each log whose trim ends at no write. Its object may have the marker at that offset."""
+    found = set()
+    for place, (end, _) in ledger.trims.items():
+        last = max(ledger.below(place, end + 1), key=lambda it: it.offset or 0, default=None)
+        if last and last.offset != end:
+            found.add(last)
+    return found
+
+
 def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: float) -> list[Finding]:
     """`objects` has the numbers of the writes whose values each object holds. The last fault must be a sweep ago."""
     erased = erasures(ledger)
     expired = expiries(ledger)
+    still_needed = before_markers(ledger)
     late: dict[tuple[str, str], dict[str, float]] = defaultdict(dict)
     for key, numbers in objects.items():
         # A table's file stays until the object with its last record has gone.
         span_s = SEGMENT_S + (DAY if key.endswith((".parquet", ".copy")) else 0)
         writes = [ledger.writes[number] for number in numbers if number in ledger.writes]
         # Whichever rule has moved the start, an object with only earlier records must go.
-        unused_since = max((write.removed_time for write in writes), default=NEVER)
+        unused_since = max((NEVER if write in still_needed else write.removed_time for write in writes), default=NEVER)
         for write in writes:
             topic = ledger.topics[write.place.topic]
             deadlines = {
