@@ -10,4 +10,8 @@ mod sweeper;
 pub mod tails;
 #[cfg(feature = "testing")]
 pub mod testing;
+#[cfg_attr(
+    not(feature = "testing"),
+    allow(unreachable_pub, reason = "only `testing` exports it")
+)]
 mod upkeep;
