@@ -9,7 +9,7 @@ use strandline_tiering::{VerifyProgress, verify_bucket};
 use strandline_types::Offset;
 
 use super::ledger::{Ledger, Number};
-use super::topics::{Place, ROWS};
+use super::topics::{EVENTS, Place, ROWS};
 use super::transactions::Outcome;
 use crate::clients::client::{Client, KeyType};
 use crate::clients::operator::{self, eventually};
@@ -46,7 +46,8 @@ pub(crate) async fn audit(cluster: &Cluster, workload: &Workload) {
     }
     workload.ledger.borrow().check_transactions_are_whole();
     await_table(workload, &rows).await;
-    verify(&cluster.bucket).await;
+    let needs_runs = has_indexed_records(&workload.ledger.borrow());
+    verify(&cluster.bucket, needs_runs).await;
 }
 
 /// Returns the committed records of a partition, as one replica serves them.
@@ -178,7 +179,14 @@ async fn await_table(workload: &Workload, records: &Records) {
     .await;
 }
 
-async fn verify(bucket: &Arc<Bucket>) {
+/// In a quiet history, all of them may have expired.
+fn has_indexed_records(ledger: &Ledger) -> bool {
+    let places = Place::all().filter(|place| place.topic == &EVENTS);
+    let mut records = places.flat_map(|place| ledger.log(place));
+    records.any(|(offset, number)| !ledger.may_be_removed(offset, &ledger.writes[number]))
+}
+
+async fn verify(bucket: &Arc<Bucket>, needs_runs: bool) {
     let report = verify_bucket(bucket, 0, &VerifyProgress::default())
         .await
         .unwrap();
@@ -188,7 +196,7 @@ async fn verify(bucket: &Arc<Bucket>) {
         report.findings.listed
     );
     assert!(
-        report.segments > 0 && report.runs > 0 && report.table_files > 0,
+        report.segments > 0 && (report.runs > 0 || !needs_runs) && report.table_files > 0,
         "unused: {report:?}"
     );
 }
