@@ -36,15 +36,7 @@ fn t21_random_moves_lose_no_row_and_leave_none_in_the_folder() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deletion_during_an_update_of_the_catalogue_leaves_the_files() {
-    let mut rng = StdRng::seed_from_u64(0);
-    let world = random_world(0, &mut rng);
-    world.settings.lock().is_converting = true;
-    world.store.heal();
-    let leader = Leader::start(&world, 0).await;
-    write(&world, &leader, &mut rng).await;
-    world.log.lock().end_transactions(&mut rng);
-    leader.upload().await;
-    leader.finish().await;
+    let (world, leader) = world_with_files().await;
     let rows = world.store.rows();
     let state = leader.remote.table().state().unwrap().unwrap();
     let states = [(PARTITION, Arc::new(state))].into();
@@ -55,8 +47,8 @@ async fn a_deletion_during_an_update_of_the_catalogue_leaves_the_files() {
     assert_eq!(world.store.rows(), rows);
 }
 
-/// Returns a healthy world whose table has files, and no leader.
-async fn world_with_files() -> Arc<World> {
+/// Returns a healthy world whose table has files, and the leader that wrote them.
+async fn world_with_files() -> (Arc<World>, Leader) {
     let mut rng = StdRng::seed_from_u64(0);
     let world = random_world(0, &mut rng);
     world.settings.lock().is_converting = true;
@@ -66,13 +58,13 @@ async fn world_with_files() -> Arc<World> {
     world.log.lock().end_transactions(&mut rng);
     leader.upload().await;
     leader.finish().await;
-    leader.crash();
-    world
+    (world, leader)
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_end_of_a_return_keeps_the_blockers_of_the_next_topic() {
-    let world = world_with_files().await;
+    let (world, leader) = world_with_files().await;
+    leader.crash();
     let tier = world.tier(100);
     let keys = world.table().keys;
     let is_deleted = || async { Some(FormerTopic::Deleted(Vec::new())) };
@@ -85,7 +77,8 @@ async fn the_end_of_a_return_keeps_the_blockers_of_the_next_topic() {
 /// A broker that clears the folder may be about to remove those of the first return.
 #[tokio::test(start_paused = true)]
 async fn a_second_return_gets_blockers_of_its_own() {
-    let world = world_with_files().await;
+    let (world, leader) = world_with_files().await;
+    leader.crash();
     *world.topic.lock() = "other".to_owned();
     let blockers_after = async |restore_stamp| {
         assert_eq!(guard_return(&world, restore_stamp).await, [PARTITION]);
