@@ -1,6 +1,6 @@
 #!/bin/sh
 # The rustc wrapper for workspace crates in the fuzz build. clippy-driver both lints and compiles them. The flags make the code report
-# coverage and comparisons to libFuzzer. Dependencies are not instrumented, so they are shared with the test build.
+# coverage and comparisons to libFuzzer. Dependencies are not instrumented, so they are shared with the debug build.
 case "$CARGO_PKG_NAME" in
   # No target runs these crates. They are only dependencies of the others.
   strandline-balancer | strandline-bucket | strandline-calls | strandline-client | strandline-cut-writer | strandline-fetch-session | strandline-hosting | strandline-net | \

@@ -37,7 +37,7 @@ SIMULATORS = {
 
 
 def build():
-    """Builds the tests as `cargo xtask test` does. Returns their programs by main file."""
+    """Builds the tests without optimisation. Returns their programs by main file."""
     command = ["cargo", "test", "--workspace", "--exclude", "strandline-fuzz", "--locked", "--no-run", "--message-format=json-render-diagnostics"]
     messages = map(json.loads, subprocess.check_output(command, cwd=ROOT).splitlines())
     return {Path(each["target"]["src_path"]): each["executable"] for each in messages if each.get("executable") and each["profile"]["test"]}

@@ -6,8 +6,8 @@
 use std::path::Path;
 use std::process::{Child, Command};
 
-use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
+use crate::{checks, test_build};
 
 /// The binaries of the `fuzz` crate.
 const TARGETS: [&str; 18] = [
@@ -34,13 +34,10 @@ const TARGETS: [&str; 18] = [
 /// Compiles the targets with clippy. After the linted test build of `.ci/run`, this takes seconds.
 pub(crate) fn lint() -> Result<(), Failure> {
     // Examples give the crates the features of the tests, whose programs `.ci/run` has deleted by now.
-    program(build_command().arg("--examples"))
+    program(select_targets(test_build::command("build")?).arg("--examples"))
 }
 
-/// Selecting the whole workspace gives dependencies the same features as in the tests, so they are
-/// built only once.
-fn build_command() -> Command {
-    let mut build = cargo_command(&["build", "--locked", "--workspace"]);
+fn select_targets(mut build: Command) -> Command {
     for target in TARGETS {
         build.args(["--bin", target]);
     }
@@ -52,7 +49,8 @@ fn build_command() -> Command {
 /// saved in `fuzz/artifacts/<target>`.
 pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
     let compiler = root().join("fuzz/instrumented.sh");
-    program(build_command().env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
+    let build = cargo_command(&["build", "--locked", "--workspace"]);
+    program(select_targets(build).env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
     let programs = target_dir().join("debug");
     let mut running = Vec::new();
     for target in TARGETS {

@@ -13,6 +13,7 @@ mod fuzz;
 mod life;
 mod run;
 mod simulate;
+mod test_build;
 mod tests;
 mod tidy;
 
@@ -77,8 +78,8 @@ fn ci() -> Result<(), Failure> {
     run::install_tools(&[])?;
     checks::python()?;
     checks::console()?;
-    run::step("clippy on the fuzz targets", fuzz::lint)?;
     run::step("audit of the dependencies", audit::offline)?;
+    run::step("clippy on the fuzz targets", fuzz::lint)?;
     run::step("instruction budgets", || budgets::run(&[]))?;
     tests::run_system_tests(&[])?;
     let smoke = ["--smoke", "produce-1p", "cold-replay-file"].map(str::to_owned);

@@ -7,7 +7,7 @@ const USAGE: &str =
 
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     let mut command = cargo_command(&["test", "--locked", "--profile", "simulation"]);
-    command.env("STRANDLINE_SEEDS", "1");
+    command.envs([("STRANDLINE_SEED", "0"), ("STRANDLINE_SEEDS", "1")]);
     let mut test = "histories_keep_all_promises";
     let mut arguments = arguments.iter();
     while let Some(option) = arguments.next() {

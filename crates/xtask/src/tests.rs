@@ -1,7 +1,7 @@
 //! Runs the crates' tests, and the system tests with real clients and stores.
 
-use crate::run::{Failure, Profile, cargo_command, install_tools, program, python_tool, step};
-use crate::{bench, fuzz};
+use crate::run::{Failure, Profile, install_tools, program, python_tool, step};
+use crate::{bench, fuzz, test_build};
 
 /// Runs the crates' tests. With `--system`, the system tests follow, and get the other arguments.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
@@ -44,7 +44,8 @@ fn system_arguments(arguments: &[String]) -> Result<Option<Vec<String>>, Failure
 /// Needs only Rust and a C compiler. `broker/tests/main_job` runs three broker processes.
 fn run_crate_tests() -> Result<(), Failure> {
     step("tests of the crates", || {
-        let mut tests = cargo_command(&["test", "--workspace", "--locked", "--no-fail-fast"]);
+        let mut tests = test_build::command("test")?;
+        tests.arg("--no-fail-fast");
         // Tests run commands in their own process, and those reject variables that name no setting.
         tests.env_remove("STRANDLINE_TOOLS");
         program(tests.env("PROPTEST_RNG_SEED", proptest_seed()))
