@@ -120,6 +120,17 @@ def test_replicas_that_are_added_after_a_power_cut_spare_no_producer(operate, s3
         assert raised.value.args[0].code() == KafkaError._FENCED
 
 
+def test_a_confirmed_trim_is_on_the_disks_of_the_followers(operate):
+    site = operate(3).start()
+    site.create("payments", replicas=[1, 2, 3])
+    site.write("payments", numbered("first"))
+    assert not site.delete_records("payments", 10)
+    site.kill()
+    site.start(2, 3)
+    eventually(lambda: site.partitions()["payments"].leader in (2, 3), "a new leader")
+    assert site.offset("payments", wire.EARLIEST) == 10
+
+
 @pytest.mark.parametrize(("trimmed", "is_flushed"), [(10, True), (40, True), (40, False)])
 def test_a_trim_in_the_cut_outlasts_a_power_cut(operate, trimmed, is_flushed):
     """The log is put back as a follower would have it, which flushes its new start only later."""

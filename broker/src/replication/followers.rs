@@ -326,6 +326,10 @@ impl Fetcher {
             self.pauses.add(partition, now + STEP_WAIT);
             return None;
         }
+        // The position changes once the start is saved, without a response.
+        if partition.log.start().persist_in_background() {
+            self.candidates.mark(key(partition));
+        }
         let position = Follower::of(partition).position();
         if self.pauses.has(partition) {
             return None;

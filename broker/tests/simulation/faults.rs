@@ -204,6 +204,10 @@ impl Faults<'_> {
                 };
                 self.slow_down(None, moves).await;
             }
+            Emphasis::Trims if chance(25) => {
+                self.inject(Fault::Trim).await;
+                self.inject(Fault::RestartAll(End::Kill)).await;
+            }
             Emphasis::Trims => {
                 let trims = async {
                     for _ in 0..3 {
@@ -340,6 +344,9 @@ impl Faults<'_> {
         let cut_at = operator::take_cut().await;
         note("a cut");
         pause(0..one_of(&[500, 8000, 8000, 20_000])).await;
+        if end == End::PowerCut && chance(20) {
+            self.inject(Fault::Trim).await;
+        }
         note(format_args!("a disaster: {end:?} of {node:?}"));
         complaints::note_disaster();
         let rewind = async {

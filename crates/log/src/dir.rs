@@ -78,7 +78,7 @@ pub(crate) struct DirShared {
     /// Held while a log switches to or from this directory, and while the directory closes.
     pub(crate) moving: Mutex<()>,
     checkpoints: Mutex<LastWritten>,
-    /// When a checkpoint was last written that could have waited for the periodic one.
+    /// When a checkpoint was last written or planned that could have waited for the periodic one.
     early_checkpoint: Mutex<Option<std::time::Instant>>,
     /// The checkpoint files may be out of date.
     is_changed: AtomicBool,

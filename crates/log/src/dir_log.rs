@@ -70,4 +70,6 @@ pub(crate) enum Flush {
     Rolled { base: Offset, next: Offset },
     /// Of a log that has had unflushed data for `flush.ms`.
     Due,
+    /// Of the checkpoint with the log's start.
+    Start,
 }

@@ -381,7 +381,7 @@ impl DirLog for Log {
     }
 
     fn run_flush(&self, flush: Flush) {
-        self.flusher.run_in_background(flush);
+        self.flusher.run_in_background(flush, &self.start);
     }
 
     fn resume_point(&self, request: PointRequest<'_>) -> Option<ResumePoint> {

@@ -585,6 +585,33 @@ mod tests {
         assert_eq!(file().1, empty.1);
     }
 
+    #[test]
+    fn a_raised_start_counts_as_saved_only_once_the_checkpoint_has_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let dir = open(folder.path());
+        let log = create(&dir);
+        log.update_config(LogConfig {
+            remote: true,
+            ..LogConfig::default()
+        });
+        let batch = BatchSpec::default().build();
+        log.appender().append_as_leader(batch, 0, 0).unwrap();
+        let starts = || fs::read_to_string(folder.path().join(crate::checkpoint::LOG_START));
+        assert!(!log.start().persist_in_background());
+
+        // In the second round, the start was lowered in between.
+        for _ in 0..2 {
+            log.start().advance_to(1).unwrap();
+            assert_eq!(log.start().offset_after_crash(), Some(0));
+            while log.start().persist_in_background() {
+                std::thread::yield_now();
+            }
+            assert!(starts().unwrap().ends_with("\nt 0 1\n"));
+            log.start().restore(0).unwrap();
+            dir.checkpoint().unwrap();
+        }
+    }
+
     // When `checkpoint` returns, the files include all changes made before the call.
     #[test]
     fn checkpoint_waits_for_a_concurrent_write() {

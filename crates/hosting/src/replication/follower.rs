@@ -500,9 +500,13 @@ impl<'p> Follower<'p> {
 
     /// Returns the log start offset that this follower reports to the leader. The leader redirects
     /// a consumer to this follower only if the consumer reads at or after that offset.
+    ///
+    /// The leader also confirms DeleteRecords by it, so a new start counts only once it is on the disk.
     fn first_servable_offset(self, replica: &Replica) -> Offset {
         if replica.damage.exists() {
             Offset::MAX
+        } else if let Some(saved) = self.partition.log.start().offset_after_crash() {
+            saved
         } else if replica.chain().is_locked() {
             self.partition.log.local_log_start_offset()
         } else {

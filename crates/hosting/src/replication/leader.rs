@@ -180,8 +180,8 @@ impl<'p> Leader<'p> {
         Ok(self.partition.log.log_start_offset())
     }
 
-    /// Waits until all in-sync replicas have deleted the records below `offset`. After that, a
-    /// leader change cannot bring the records back.
+    /// Waits until all in-sync replicas have deleted the records below `offset`. After that, neither a
+    /// leader change nor a crash can bring the records back.
     pub async fn deleted_everywhere(self, offset: Offset) -> Result<(), PartitionError> {
         loop {
             self.partition.check_online()?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use strandline_types::{Offset, TopicPartition};
 
@@ -149,6 +149,20 @@ impl DirShared {
             *last = Some(self.clock.instant());
         }
         has_time
+    }
+
+    /// Returns the time of the next checkpoint that [`Self::has_time_for_checkpoint`] would allow, and
+    /// takes it. All callers until then share it.
+    pub(crate) fn plan_early_checkpoint(&self) -> Instant {
+        let now = self.clock.instant();
+        let is_small = self.logs.read().len() <= FEW_LOGS;
+        let mut last = self.early_checkpoint.lock();
+        let at = match *last {
+            Some(planned) if planned > now => planned,
+            Some(last) if !is_small => now.max(last + EARLY_INTERVAL),
+            _ => now,
+        };
+        *last.insert(at)
     }
 
     /// Returns `false` if the checkpoint on disk is known to have no start offset for this log.

@@ -11,6 +11,7 @@ use crate::dir_log::Flush;
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::local_log::{LocalLog, LogState};
+use crate::log::start::LogStart;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::sys;
 
@@ -74,10 +75,11 @@ impl LogFlusher {
     }
 
     /// Runs a flush for the directory's background thread, and handles its failure.
-    pub(crate) fn run_in_background(&self, flush: Flush) {
+    pub(crate) fn run_in_background(&self, flush: Flush, start: &LogStart) {
         let result = match flush {
             Flush::Rolled { base, next } => self.flush_rolled(base, next),
             Flush::Due => self.run_scheduled_flush(),
+            Flush::Start => start.run_scheduled_save(),
         };
         // The log may have moved during the flush.
         let dir = self.local.dir();

@@ -1,12 +1,14 @@
 //! Moves the start offsets of a log, and checkpoints them (L-26, L-32, S-13).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use strandline_types::Offset;
 
 use crate::config::LogConfig;
+use crate::dir_log::Flush;
 use crate::error::LogError;
+use crate::janitor::Task;
 use crate::local_log::{LocalLog, LogState};
 use crate::log::hidden_start::HiddenStart;
 
@@ -16,11 +18,16 @@ pub struct LogStart {
     local: Arc<LocalLog>,
     is_known: AtomicBool,
     hidden_start: HiddenStart,
+    /// After a crash, the stored start would be at least this offset, unless it was lowered since.
+    saved: AtomicI64,
+    is_save_scheduled: AtomicBool,
 }
 
 impl LogStart {
     pub(crate) fn new(local: Arc<LocalLog>, is_known: bool, hidden_start: Option<Offset>) -> Self {
         Self {
+            saved: AtomicI64::new(hidden_start.unwrap_or(local.offsets.log_start())),
+            is_save_scheduled: AtomicBool::new(false),
             local,
             is_known: AtomicBool::new(is_known),
             hidden_start: HiddenStart::new(hidden_start),
@@ -111,12 +118,38 @@ impl LogStart {
         }
     }
 
+    /// Returns the offset to which a crash could take the start back, if that is lower.
+    pub fn offset_after_crash(&self) -> Option<Offset> {
+        Some(self.saved.load(Ordering::Acquire)).filter(|saved| *saved < self.stored_offset())
+    }
+
+    /// Has the directory's background thread checkpoint the start. Returns `false` if there is nothing to save.
+    pub fn persist_in_background(&self) -> bool {
+        let is_unsaved = self.offset_after_crash().is_some();
+        if is_unsaved && !self.is_save_scheduled.swap(true, Ordering::AcqRel) {
+            let dir = self.local.dir();
+            let task = Task::Flush(self.local.owner.clone(), Flush::Start);
+            dir.janitor.add_at(task, dir.plan_early_checkpoint());
+        }
+        is_unsaved
+    }
+
+    /// Does what [`LogStart::persist_in_background`] has scheduled. The caller retries a failure.
+    pub(crate) fn run_scheduled_save(&self) -> Result<(), LogError> {
+        self.persist()?;
+        self.is_save_scheduled.store(false, Ordering::Release);
+        Ok(())
+    }
+
     /// Writes the directory's log start checkpoint, unless that already has this start. Blocks.
     pub(crate) fn write_checkpoint(&self) -> Result<(), LogError> {
+        let stored = self.stored_offset();
         let entry = || self.checkpoint_entry(&self.local.lock_state());
         self.local
             .dir()
-            .write_log_start_checkpoint(self.local.number, entry)
+            .write_log_start_checkpoint(self.local.number, entry)?;
+        self.saved.store(stored, Ordering::Release);
+        Ok(())
     }
 
     /// Returns `false` if the checkpoint on disk is known to have no start offset for this log.
@@ -157,6 +190,8 @@ impl LogStart {
 
     /// Raises both start offsets. Never lowers either.
     pub(crate) fn raise_log_start(&self, state: &mut LogState, offset: Offset) {
+        // The checkpoint may have followed a start that was lowered.
+        self.saved.fetch_min(self.stored_offset(), Ordering::AcqRel);
         self.raise_local_log_start(offset);
         let log_start = self.local.offsets.log_start();
         if self.hidden_start.raise(offset, log_start) || offset > log_start {
