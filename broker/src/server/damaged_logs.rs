@@ -10,7 +10,7 @@ use strandline_config::LiveConfig;
 use strandline_env::Pool;
 use strandline_hosting::{LogDirs, repair_unloaded, topic_config};
 use strandline_log::{FailedLog, LogDir, LogError};
-use strandline_metadata::Image;
+use strandline_metadata::{Image, PartitionImage};
 use strandline_tiering::RemoteTier;
 use strandline_types::TopicPartition;
 
@@ -59,7 +59,7 @@ impl Unloaded {
                 let has_answers = repair_unloaded(dir, &partition, topic, is_dense, tier, io).await;
                 let is_replicated = topic
                     .partition(partition.partition)
-                    .is_some_and(|state| state.replication_factor() > 1);
+                    .is_some_and(has_other_copy);
                 may_give_up = is_replicated || has_answers && tier.is_some();
             }
             let of = Arc::clone(dir);
@@ -110,4 +110,12 @@ impl Unloaded {
         }
         self.broken
     }
+}
+
+/// A replica that a reassignment adds has no full copy until it is in sync.
+fn has_other_copy(state: &PartitionImage) -> bool {
+    let has_added_copy = state
+        .reassignment()
+        .is_some_and(|moving| state.isr.iter().any(|id| !moving.original.contains(id)));
+    state.replication_factor() > 1 || has_added_copy
 }

@@ -47,7 +47,7 @@ impl ObjectRepair<'_> {
                 checked => return checked.map(|()| true),
             }
             // Retention or compaction may have removed it in the meantime, also on a deposed leader.
-            if matches!(object, ChainObject::Segment(_)) {
+            if !matches!(object, ChainObject::Manifest(_)) {
                 remote.chain().refresh().await?;
             }
             if remote.scrubber().find_object(key).await?.is_none() {
