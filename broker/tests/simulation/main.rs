@@ -19,6 +19,7 @@ mod trace;
 mod world;
 
 use std::fs::{self, File};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +43,8 @@ fn histories_keep_all_promises() {
     if let Ok(seed) = std::env::var(SEED) {
         return run_history(seed.parse().unwrap());
     }
-    for_each_seed(2, |seed| {
+    // The other test runs seed 0.
+    for_each_seed(1..3, |seed| {
         let trace = trace_file(&format!("seed-{seed}"));
         let level = std::env::var(LEVEL).unwrap_or_else(|_| "info".to_owned());
         run_process(seed, &trace, &level)?;
@@ -55,7 +57,7 @@ fn histories_keep_all_promises() {
 
 #[test]
 fn a_seed_gives_the_same_trace_twice() {
-    for_each_seed(1, |seed| {
+    for_each_seed(0..1, |seed| {
         let traces = ["first", "second"].map(|run| trace_file(&format!("seed-{seed}-{run}")));
         for trace in &traces {
             run_process(seed, trace, "debug")?;
@@ -85,9 +87,9 @@ fn run_history(seed: u64) {
 }
 
 /// Tries all seeds, one on each processor. `STRANDLINE_SEED` sets the first, and `STRANDLINE_SEEDS` their number.
-fn for_each_seed(default_count: u64, check: impl Fn(u64) -> Result<(), String> + Sync) {
-    let first = from_environment("STRANDLINE_SEED", 0);
-    let end = first + from_environment("STRANDLINE_SEEDS", default_count);
+fn for_each_seed(default: Range<u64>, check: impl Fn(u64) -> Result<(), String> + Sync) {
+    let first = from_environment("STRANDLINE_SEED", default.start);
+    let end = first + from_environment("STRANDLINE_SEEDS", default.end - default.start);
     let next = AtomicU64::new(first);
     let failed = Mutex::new(Vec::new());
     let processors = std::thread::available_parallelism().unwrap();

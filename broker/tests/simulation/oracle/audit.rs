@@ -102,7 +102,7 @@ pub(crate) async fn check_trims(workload: &Workload) {
     }
 }
 
-/// An object goes with its newest record. A merge may span seven days, and an upload a leap or two.
+/// An object goes with its newest record. After an outage of the store, it may span seven days, and a merge adds seven.
 async fn await_expiry(workload: &Workload, place: Place) {
     let Some(retention) = place.topic.retention else {
         return;
@@ -111,7 +111,7 @@ async fn await_expiry(workload: &Workload, place: Place) {
         let start = Reader::new(workload).offsets(place).await?.start;
         let ledger = workload.ledger.borrow();
         let mut kept = ledger.log(place).filter(|(offset, _)| *offset >= start);
-        let oldest = system::wall_time() - retention - 13 * DAY;
+        let oldest = system::wall_time() - retention - 14 * DAY;
         kept.all(|(_, number)| ledger.writes[number].time > oldest)
             .then_some(())
     })
