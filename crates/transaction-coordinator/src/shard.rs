@@ -331,6 +331,11 @@ impl TransactionShard {
                 effects.reply(request_id, response(producer));
                 Ok(())
             }
+            EndDecision::Confirm => {
+                let same = entry.transaction.clone();
+                let reply = response(same.producer);
+                self.stage(id, same, Some((request_id, reply)), effects)
+            }
             EndDecision::Prepare(next) => {
                 let reply = response(next.next_producer());
                 self.stage(id, next, Some((request_id, reply)), effects)

@@ -20,6 +20,11 @@ pub(crate) enum EndDecision {
     Prepare(Transaction),
     /// The transaction already ended as requested. Holds the producer id and epoch to use next.
     Done(Producer),
+    /// The last transaction that this coordinator knows has ended as requested. Write that state again.
+    ///
+    /// Without KIP-890, the request could also end a later transaction, which only a successor knows.
+    /// A deposed coordinator cannot commit the write, so it confirms nothing.
+    Confirm,
 }
 
 /// Decides the outcome of EndTxn. `fresh` is an unused producer id, which replaces the current id
@@ -53,10 +58,12 @@ pub(crate) fn end(
             if is_retry || !bumps =>
         {
             let was_committed = current.state == TransactionState::CompleteCommit;
-            if was_committed == request.committed {
+            if was_committed != request.committed {
+                invalid
+            } else if is_retry {
                 Ok(EndDecision::Done(current.producer))
             } else {
-                invalid
+                Ok(EndDecision::Confirm)
             }
         }
         // No transaction is open. A KIP-890 client may still abort, which gives it a new epoch.

@@ -109,6 +109,24 @@ fn failed_prepare_append_keeps_the_transaction_ongoing() {
     assert_eq!(harness.end(producer, false), Ok(None));
 }
 
+// T-31: the request may be for a transaction that only the successor knows.
+#[test]
+fn a_deposed_coordinator_confirms_no_end() {
+    for state in [
+        TransactionState::CompleteCommit,
+        TransactionState::CompleteAbort,
+    ] {
+        let (mut harness, producer) = harness_in(state);
+        harness.commits_immediately = false;
+        let is_commit = state == TransactionState::CompleteCommit;
+        let id = harness.send(end(producer, is_commit, V0));
+        harness.fail_all(AppendError::RequestTimedOut);
+        let refused = Reply::EndTxn(Err(TransactionError::CoordinatorNotAvailable));
+        assert_eq!(harness.reply(id), refused);
+        assert_eq!(harness.state(), state);
+    }
+}
+
 // T-32
 #[test]
 fn completion_is_retried_until_it_is_written() {
