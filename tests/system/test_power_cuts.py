@@ -131,6 +131,22 @@ def test_a_confirmed_trim_is_on_the_disks_of_the_followers(operate):
     assert site.offset("payments", wire.EARLIEST) == 10
 
 
+@pytest.mark.expected_lines("ends below its start offset")
+def test_a_trim_after_the_cut_outlasts_the_loss_of_its_segment(operate):
+    site = operate(1, {"strandline.recovery.interval.ms": 30_000}).start()
+    site.create("payments")
+    site.write("payments", numbered("first"))
+    site.write("payments", numbered("second"))
+    site.cut()
+    assert not site.delete_records("payments", 30)
+    site.kill()
+    for path in (site.disk(1, "log") / "payments-0").glob("*.log"):
+        path.write_bytes(path.read_bytes()[:-1])
+    change_boot_id(site, 1)
+    site.start().await_whole()
+    assert [site.offset("payments", it) for it in (wire.EARLIEST, wire.LATEST)] == [30, 40]
+
+
 @pytest.mark.parametrize(("trimmed", "is_flushed"), [(10, True), (40, True), (40, False)])
 def test_a_trim_in_the_cut_outlasts_a_power_cut(operate, trimmed, is_flushed):
     """The log is put back as a follower would have it, which flushes its new start only later."""

@@ -99,7 +99,7 @@ impl CutLoad<'_> {
                 || (log.epochs().epoch_for_offset(start - 1))
                     .is_some_and(|epoch| Some(epoch) <= saved.leader_epoch);
             if has_same_records && (log.start().stored_offset() + 1..=end.offset).contains(&start) {
-                self.delete_before_start(&log).await?;
+                self.delete_before(&log, start).await?;
             }
             return Ok(log);
         }
@@ -182,10 +182,16 @@ impl CutLoad<'_> {
                 headers.filter(|header| Some(header.partition_leader_epoch) == end.epoch);
             is_contained |= same.any(|header| header.next_offset() >= end.offset);
         }
+        let own_start = log.start().stored_offset();
         let log = self
             .recreate(Arc::clone(log), &layout, !is_contained)
             .await?;
-        self.fill(log, layout).await
+        let log = self.fill(log, layout).await?;
+        // If the cut has other records at these offsets, nobody has deleted those.
+        if is_contained {
+            self.delete_before(&log, own_start).await?;
+        }
+        Ok(log)
     }
 
     /// Appends the records after `end`. Returns `false` if the log is no prefix of the cut's, or if
@@ -249,6 +255,8 @@ impl CutLoad<'_> {
                 .then_some(true),
         };
         self.append(&log, layout.pieces.iter(), select).await?;
+        // The first piece may begin before a DeleteRecords that only the old log or the chain knew.
+        self.delete_before(&log, layout.log_start_offset).await?;
         Ok(log)
     }
 
@@ -346,7 +354,7 @@ impl CutLoad<'_> {
         if log.written_end_offset() < log.log_end_offset() {
             return Err(LogError::DiskFull(log.log_dir()).into());
         }
-        self.delete_before_start(log).await?;
+        self.delete_before(log, self.saved.log_start_offset).await?;
         let log = Arc::clone(log);
         on_disk(self.host, self.queued, move |_, _| {
             if is_compacted {
@@ -359,10 +367,9 @@ impl CutLoad<'_> {
         .await
     }
 
-    /// Deletes the records that were deleted at the cut.
-    async fn delete_before_start(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
+    /// Repeats a deletion that the log lacks.
+    async fn delete_before(&self, log: &Arc<Log>, start: Offset) -> Result<(), RestoreError> {
         let log = Arc::clone(log);
-        let start = self.saved.log_start_offset;
         on_disk(self.host, self.queued, move |_, _| {
             if start > log.start().stored_offset() {
                 log.set_high_watermark(start);
