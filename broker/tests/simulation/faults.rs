@@ -4,6 +4,7 @@
 //! *disaster* hits all replicas of a partition, and may take what came after the last cut.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use futures::future::{OptionFuture, join_all};
 use tokio::sync::RwLock;
@@ -352,6 +353,7 @@ impl Faults<'_> {
         let rewind = async {
             // The last responses are still on their way.
             pause(50..51).await;
+            self.forget_lost_trims(node, cut_at);
             queries::query(self.workload).await;
             self.workload.rewind(cut_at, remains);
             if chance(15) {
@@ -364,6 +366,18 @@ impl Faults<'_> {
         if end == End::LostLogDisk {
             operator::restore().await;
         }
+    }
+
+    /// A trim after the cut is only in the logs. Even a power cut can take a whole log that was never flushed.
+    fn forget_lost_trims(&self, node: Option<i32>, cut_at: Duration) {
+        const WHOLE_BYTES: u64 = 43;
+        let has_log = |id, trim: &Trim| {
+            let file = format!("log/{:?}/partition.metadata", trim.place);
+            let file = self.cluster.node(id).machine.disk().root.join(file);
+            file.metadata().is_ok_and(|it| it.len() >= WHOLE_BYTES)
+        };
+        let trims = &mut self.workload.ledger.borrow_mut().trims;
+        trims.retain(|trim| trim.at < cut_at || chosen(node).all(|id| has_log(id, trim)));
     }
 
     async fn separate(&self, node: i32, others: &[i32]) {

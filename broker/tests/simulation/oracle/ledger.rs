@@ -213,8 +213,6 @@ impl Ledger {
         for log in self.logs.values_mut() {
             log.retain(|_, number| self.writes[*number].position.is_some());
         }
-        self.trims
-            .retain(|trim| remains == Remains::Tails || trim.at < cut_at);
         self.transactions.rewind(cut_at, remains);
     }
 
