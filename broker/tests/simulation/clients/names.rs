@@ -31,7 +31,8 @@ pub(crate) async fn reuse(workload: &Workload) {
     let rest = || pause(0..one_of(&[1, 1000, 10_000]));
     delete(id).await;
     rest().await;
-    if chance(50) {
+    let is_deleted_twice = chance(50);
+    if is_deleted_twice {
         let restore = async || ask(&Undelete(undo(id, OTHER_NAME))).await;
         let home = Whereabouts::In(OTHER_NAME);
         move_table(workload, home, restore, OTHER_NAME, |found| found == id).await;
@@ -48,7 +49,13 @@ pub(crate) async fn reuse(workload: &Workload) {
         move_table(workload, hidden, create, ROWS.name, |found| found != id).await;
     }
     rest().await;
-    let replace = async || ask(&Replace(undo(id, ROWS.name))).await;
+    // A log that was deleted during its restore cannot prove that it is whole. It must still lose nothing.
+    let patience = system::passed() + Duration::from_secs(90);
+    let replace = async || {
+        let mut undo = undo(id, ROWS.name);
+        undo.accepts_loss = is_deleted_twice && system::passed() > patience;
+        ask(&Replace(undo)).await
+    };
     let home = Whereabouts::In(ROWS.name);
     move_table(workload, home, replace, ROWS.name, |found| found == id).await;
 }
