@@ -277,7 +277,10 @@ impl Faults<'_> {
                 pause(duration_ms()).await;
                 clock.update(|ms| ms - skew_ms);
             }
-            Fault::ShrinkAndGrow => chores::shrink_and_grow().await,
+            Fault::ShrinkAndGrow => {
+                complaints::note_move();
+                chores::shrink_and_grow().await
+            }
             Fault::Congestion => {
                 self.cluster.network.is_congested.set(true);
                 pause(5000..45_000).await;
@@ -419,6 +422,7 @@ impl Faults<'_> {
 
     async fn delete_and_undelete(&self) {
         let _within_the_undo_window = self.calendar.read().await;
+        complaints::note_deletion();
         if operator::try_delete(&BRIEF).await.is_none() {
             // The deletion may still happen, once the other faults have ended.
             operator::await_whole().await;

@@ -7,6 +7,8 @@ use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
+use super::topics::BRIEF;
+
 /// Outages and lost disks explain these.
 const AFTER_FAULTS: [&str; 4] = [
     "cannot use the object store yet",
@@ -29,6 +31,16 @@ const FALSE_ALARMS: [&str; 1] = ["a restored backup?"];
 
 thread_local! {
     static HAD_DISASTER: Cell<bool> = const { Cell::new(false) };
+    static HAD_MOVE: Cell<bool> = const { Cell::new(false) };
+    static HAD_DELETION: Cell<bool> = const { Cell::new(false) };
+}
+
+pub(crate) fn note_move() {
+    HAD_MOVE.set(true);
+}
+
+pub(crate) fn note_deletion() {
+    HAD_DELETION.set(true);
 }
 
 pub(crate) fn note_disaster() {
@@ -53,6 +65,8 @@ impl<S: Subscriber> Layer<S> for Complaints {
             level == Level::WARN || is_explained,
             "unexplained error:{line}"
         );
-        assert!(!is_in(&FALSE_ALARMS), "false alarm:{line}");
+        // An undelete forgets the former replicas. One that was down during its move then sets its log aside.
+        let is_forgotten = HAD_MOVE.get() && HAD_DELETION.get() && line.contains(BRIEF.name);
+        assert!(is_forgotten || !is_in(&FALSE_ALARMS), "false alarm:{line}");
     }
 }
