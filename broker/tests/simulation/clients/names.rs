@@ -50,10 +50,10 @@ pub(crate) async fn reuse(workload: &Workload) {
     }
     rest().await;
     // A log that was deleted during its restore cannot prove that it is whole. It must still lose nothing.
-    let patience = system::passed() + Duration::from_secs(90);
+    let deadline = system::passed() + Duration::from_secs(90);
     let replace = async || {
         let mut undo = undo(id, ROWS.name);
-        undo.accepts_loss = is_deleted_twice && system::passed() > patience;
+        undo.accepts_loss = is_deleted_twice && system::passed() > deadline;
         ask(&Replace(undo)).await
     };
     let home = Whereabouts::In(ROWS.name);

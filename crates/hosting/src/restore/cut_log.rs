@@ -187,7 +187,7 @@ impl CutLoad<'_> {
             .recreate(Arc::clone(log), &layout, !is_contained)
             .await?;
         let log = self.fill(log, layout).await?;
-        // If the cut has other records at these offsets, nobody has deleted those.
+        // If the cut has other records at these offsets, the deletion was not for them.
         if is_contained {
             self.delete_before(&log, own_start).await?;
         }
