@@ -16,7 +16,7 @@ use super::client::{Client, TIMEOUT_MS, succeeded, text};
 use super::operator::eventually;
 use crate::cluster::NODE_IDS;
 use crate::mix::Emphasis;
-use crate::oracle::topics::Place;
+use crate::oracle::topics::{BRIEF, Place};
 use crate::world::network::MAX_DELAY_MS;
 use crate::world::{draw, one_of, pause};
 
@@ -56,6 +56,19 @@ pub(crate) async fn shrink_and_grow() {
     }
     pause(0..5000).await;
     eventually("the third replicas", async || assign(NODE_IDS.len()).await).await;
+    // A deletion cancels the topic's moves, and an undelete does not start them again.
+    eventually("the move of the deleted topic", async || {
+        let partitions = Client::default().topic(BRIEF.name).await?.partitions;
+        if partitions
+            .iter()
+            .any(|it| it.replica_nodes.len() < NODE_IDS.len())
+        {
+            assign(NODE_IDS.len()).await;
+        }
+        let mut in_sync = partitions.iter().map(|it| it.isr_nodes.len());
+        in_sync.all(|count| count == NODE_IDS.len()).then_some(())
+    })
+    .await;
 }
 
 /// Gives the transactions' state these replicas, and waits until it has them.

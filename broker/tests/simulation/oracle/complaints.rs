@@ -65,7 +65,7 @@ impl<S: Subscriber> Layer<S> for Complaints {
             level == Level::WARN || is_explained,
             "unexplained error:{line}"
         );
-        // An undelete forgets the former replicas. One that was down during its move then sets its log aside.
+        // An undelete forgets the moves. A replica that was down during its move then sets its log aside.
         let is_forgotten = HAD_MOVE.get() && HAD_DELETION.get() && line.contains(BRIEF.name);
         assert!(is_forgotten || !is_in(&FALSE_ALARMS), "false alarm:{line}");
     }
