@@ -46,7 +46,8 @@ def test_only_partitions_with_consumers_cost_a_follower_a_second_fetch(operate):
             offset = produce(producer, "read", f"new-{number}")
             error, _, data = wire.fetch(consumer, "read", offset, rack="rack-2", max_wait=20_000)
             assert (error, list(decode(data))) == (0, [(offset, *numbered(f"new-{number}", 1))])
-        assert fetches_per_batch(leader, producer, "unread") < 1.1
+        # A second fetch of one follower would give 1.5. The work of other partitions adds a few.
+        assert fetches_per_batch(leader, producer, "unread") < 1.3
     for node in site.nodes.values():
         threads = [path.read_text().strip() for path in Path(f"/proc/{node.process.pid}/task").glob("*/comm")]
         assert threads.count("event-loop") == 2

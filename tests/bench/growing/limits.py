@@ -33,4 +33,7 @@ def limit(row: Row, count: Count, usual: float, size: Size, dimension: Dimension
     factor, constant = SLACK[count]
     if count is Count.STORE_BYTES and dimension is Dimension.AGE:
         constant += row.sealed_lists * size.partitions * FULL_LIST_BYTES
+    if count is Count.DISK_BYTES and dimension is Dimension.PARTITIONS and dimension in followed(row, count):
+        # The periodic task grows with the partitions too, also if the usual job has written nothing.
+        constant *= 2
     return usual * factor * (GROWTH if dimension in followed(row, count) else 1) + constant
