@@ -149,7 +149,7 @@ def test_a_trim_after_the_cut_outlasts_the_loss_of_its_segment(operate):
 
 @pytest.mark.parametrize(("trimmed", "is_flushed"), [(10, True), (40, True), (40, False)])
 def test_a_trim_in_the_cut_outlasts_a_power_cut(operate, trimmed, is_flushed):
-    """The log is put back as a follower would have it, which flushes its new start only later."""
+    """The log is put back as a replica would have it that has missed the trim."""
     site = operate(1).start()
     site.create("payments")
     site.write("payments", numbered("first"))
