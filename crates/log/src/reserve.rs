@@ -255,6 +255,9 @@ mod tests {
         let (_, free) = space(folder.path()).unwrap();
         let mut reserve = DiskReserve::open(folder.path(), 0);
         reserve.bytes = free * 8;
+        // With a sparse placeholder, the release does not allocate half of the machine's free space.
+        let placeholder = std::fs::File::create(reserve.path()).unwrap();
+        placeholder.set_len(free).unwrap();
         assert!(reserve.refresh());
         reserve.bytes = 0;
         assert!(!reserve.refresh());
