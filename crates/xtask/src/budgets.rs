@@ -7,7 +7,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::run::{Failure, Profile, install_tools, root, say, target_dir};
+use crate::profile::Profile;
+use crate::run::{Failure, install_tools, root, say, target_dir};
 
 /// A count within this percentage of its budget is considered unchanged.
 const TOLERANCE_PERCENT: f64 = 3.0;
@@ -25,15 +26,15 @@ type Count = (String, f64);
 
 /// Counts the instructions of every case. With `--update`, saves the counts as the new budgets.
 /// Otherwise fails if a case is over budget, and reports cases that are under budget.
-pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
+pub(crate) fn run(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
     let update = match arguments {
         [] => false,
         [only] if only == "--update" => true,
         _ => return Err(Failure("usage: cargo xtask budgets [--update]".to_owned())),
     };
     install()?;
-    Profile::Release.build()?;
-    let counts = count_all(&Profile::Release.binary("bench-instructions"))?;
+    profile.build()?;
+    let counts = count_all(&profile.binary("bench-instructions"))?;
     let file = root().join(FILE);
     if update {
         let lines = counts

@@ -59,9 +59,10 @@ pub(crate) fn console() -> Result<(), Failure> {
     })
 }
 
-/// Makes a cargo build also report the findings of `cargo clippy -- -D warnings`, which saves a
-/// separate pass.
-pub(crate) fn linted(build: &mut Command) -> &mut Command {
-    build.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
-    build.env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
+/// Lints the program with the features of a release. The build of the tests has more, so code that
+/// needs one of those fails only here.
+pub(crate) fn release() -> Result<(), Failure> {
+    step("clippy on the release", || {
+        cargo(&["clippy", "--locked", "--release", "--", "-D", "warnings"])
+    })
 }

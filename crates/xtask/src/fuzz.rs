@@ -7,7 +7,6 @@ use std::path::Path;
 use std::process::{Child, Command};
 
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
-use crate::{checks, test_build};
 
 /// The binaries of the `fuzz` crate.
 const TARGETS: [&str; 18] = [
@@ -31,26 +30,15 @@ const TARGETS: [&str; 18] = [
     "user_text",
 ];
 
-/// Compiles the targets with clippy. After the linted test build of `.ci/run`, this takes seconds.
-pub(crate) fn lint() -> Result<(), Failure> {
-    // Examples give the crates the features of the tests, whose programs `.ci/run` has deleted by now.
-    program(select_targets(test_build::command("build")?).arg("--examples"))
-}
-
-fn select_targets(mut build: Command) -> Command {
-    for target in TARGETS {
-        build.args(["--bin", target]);
-    }
-    checks::linted(&mut build);
-    build
-}
-
 /// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
 /// saved in `fuzz/artifacts/<target>`.
 pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
     let compiler = root().join("fuzz/instrumented.sh");
-    let build = cargo_command(&["build", "--locked", "--workspace"]);
-    program(select_targets(build).env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
+    let mut build = cargo_command(&["build", "--locked", "--workspace"]);
+    for target in TARGETS {
+        build.args(["--bin", target]);
+    }
+    program(build.env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
     let programs = target_dir().join("debug");
     let mut running = Vec::new();
     for target in TARGETS {

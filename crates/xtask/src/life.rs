@@ -1,6 +1,7 @@
 //! The life test: random histories of a release build. See `tests/life.md`.
 
-use crate::run::{Failure, Profile, install_tools, program, python_tool, step};
+use crate::profile::Profile;
+use crate::run::{Failure, install_tools, program, python_tool, step};
 
 /// Builds the broker unless `STRANDLINE_BIN` names one, and runs `tests/stories/life`.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {

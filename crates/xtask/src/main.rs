@@ -11,14 +11,15 @@ mod checks;
 mod cluster;
 mod fuzz;
 mod life;
+mod profile;
 mod run;
 mod simulate;
-mod test_build;
 mod tests;
 mod tidy;
 
 use std::process::ExitCode;
 
+use profile::Profile;
 use run::Failure;
 
 const USAGE: &str = "\
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
     };
     let result = match command {
         "test" => tests::run(rest),
-        "system" => tests::run_system_tests(rest),
+        "system" => tests::run_system_tests(Profile::Release, rest),
         "life" => life::run(rest),
         "simulate" => simulate::run(rest),
         "cluster" => cluster::run(rest),
@@ -57,7 +58,7 @@ fn main() -> ExitCode {
         "tidy" => tidy::run(),
         "fuzz" => fuzz::run(rest.first().and_then(|s| s.parse().ok()).unwrap_or(60)),
         "bench" => bench::run(rest),
-        "budgets" => budgets::run(rest),
+        "budgets" => budgets::run(Profile::Release, rest),
         _ => {
             run::say(USAGE);
             return ExitCode::from(2);
@@ -79,9 +80,9 @@ fn ci() -> Result<(), Failure> {
     checks::python()?;
     checks::console()?;
     run::step("audit of the dependencies", audit::offline)?;
-    run::step("clippy on the fuzz targets", fuzz::lint)?;
-    run::step("instruction budgets", || budgets::run(&[]))?;
-    tests::run_system_tests(&[])?;
+    checks::release()?;
+    run::step("instruction budgets", || budgets::run(Profile::Tests, &[]))?;
+    tests::run_system_tests(Profile::Tests, &[])?;
     let smoke = ["--smoke", "produce-1p", "cold-replay-file"].map(str::to_owned);
-    run::step("benchmark smoke", || bench::run(&smoke))
+    run::step("benchmark smoke", || bench::measure(Profile::Tests, &smoke))
 }

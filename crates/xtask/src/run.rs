@@ -87,37 +87,3 @@ pub(crate) fn python_tool(name: &str) -> Command {
 pub(crate) fn install_tools(arguments: &[&str]) -> Result<(), Failure> {
     program(Command::new("bash").arg("tests/install.sh").args(arguments))
 }
-
-/// An optimised build of the broker and the benchmarks. The workspace's `Cargo.toml` defines each.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Profile {
-    Release,
-    Profiling,
-}
-
-impl Profile {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Release => "release",
-            Self::Profiling => "profiling",
-        }
-    }
-
-    /// Installs the tools for system tests and benchmarks, and builds the binaries.
-    pub(crate) fn build_with_tools(self) -> Result<(), Failure> {
-        step("install the test tools", || install_tools(&[]))?;
-        step("optimised build", || self.build())
-    }
-
-    /// Builds the binaries. Building only one of the packages could select different features and
-    /// rebuild their shared dependencies.
-    pub(crate) fn build(self) -> Result<(), Failure> {
-        let mut build = cargo_command(&["build", "--locked", "--profile", self.name()]);
-        program(build.args(["-p", "strandline-broker", "-p", "strandline-bench"]))
-    }
-
-    /// Returns the path of a binary.
-    pub(crate) fn binary(self, name: &str) -> PathBuf {
-        target_dir().join(self.name()).join(name)
-    }
-}

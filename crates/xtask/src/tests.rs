@@ -1,7 +1,8 @@
 //! Runs the crates' tests, and the system tests with real clients and stores.
 
-use crate::run::{Failure, Profile, install_tools, program, python_tool, step};
-use crate::{bench, fuzz, test_build};
+use crate::profile::Profile;
+use crate::run::{Failure, install_tools, program, python_tool, step};
+use crate::{bench, fuzz};
 
 /// Runs the crates' tests. With `--system`, the system tests follow, and get the other arguments.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
@@ -10,7 +11,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     };
     install_tools(&["--plan"])?;
     run_crate_tests()?;
-    run_system_tests(&for_system)
+    run_system_tests(Profile::Release, &for_system)
 }
 
 /// Returns `None` if no system tests are wanted.
@@ -44,7 +45,7 @@ fn system_arguments(arguments: &[String]) -> Result<Option<Vec<String>>, Failure
 /// Needs only Rust and a C compiler. `broker/tests/main_job` runs three broker processes.
 fn run_crate_tests() -> Result<(), Failure> {
     step("tests of the crates", || {
-        let mut tests = test_build::command("test")?;
+        let mut tests = Profile::Tests.cargo("test");
         tests.arg("--no-fail-fast");
         // Tests run commands in their own process, and those reject variables that name no setting.
         tests.env_remove("STRANDLINE_TOOLS");
@@ -52,12 +53,11 @@ fn run_crate_tests() -> Result<(), Failure> {
     })
 }
 
-/// Runs pytest with `arguments` against the release build. `--long` alone also runs the fuzzers
-/// and every benchmark scenario.
-pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
-    Profile::Release.build_with_tools()?;
+/// Runs pytest with `arguments`. `--long` alone also runs the fuzzers and every benchmark scenario.
+pub(crate) fn run_system_tests(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
+    profile.build_with_tools()?;
     let mut pytest = python_tool("pytest");
-    pytest.env("STRANDLINE_BIN", Profile::Release.binary("strandline"));
+    pytest.env("STRANDLINE_BIN", profile.binary("strandline"));
     step("system tests", || program(pytest.args(arguments)))?;
     if arguments == ["--long"] {
         step("fuzzers", || fuzz::run(60))?;
