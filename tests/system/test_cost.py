@@ -211,7 +211,7 @@ def test_a_user_sees_only_the_topics_that_it_may_describe(operate, tmp_path):
     assert "may not describe" in text
 
 
-@pytest.mark.parametrize("name", ["java", "franz-go"])
+@pytest.mark.parametrize("name", [pytest.param("java", marks=pytest.mark.long(reason="repeats [franz-go]")), "franz-go"])
 def test_a_rack_aware_producer_stays_in_its_zone_and_the_bill_knows_it(operate, name):
     site = operate().start()
     client = Client(name, site.bootstrap)

@@ -255,7 +255,7 @@ def test_a_read_that_starts_in_a_shifted_batch_gets_no_wrong_offset(operate, len
 @pytest.mark.parametrize(
     "state",
     [
-        "running",
+        pytest.param("running", marks=pytest.mark.long(reason="costly; CI has damaged_headers.rs in `log`")),
         pytest.param("stopped", marks=pytest.mark.long(reason="repeats [running] across a restart")),
         pytest.param("killed", marks=pytest.mark.long(reason="rare: a kill, and damaged files")),
     ],

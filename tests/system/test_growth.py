@@ -10,6 +10,7 @@ from broker import ROOT, die_with_parent
 BENCH = ROOT / "tests/bench"
 
 
+@pytest.mark.long(reason="runs a benchmark")
 def test_requests_and_bytes_follow_their_jobs():
     line = [sys.executable, BENCH / "growth.py", "--small"]
     done = subprocess.run(line, text=True, capture_output=True, preexec_fn=die_with_parent)

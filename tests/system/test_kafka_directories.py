@@ -2,6 +2,8 @@
 
 import subprocess
 
+import pytest
+
 from broker import inherited
 from kafka_peer import Kafka
 from strandline import binary
@@ -25,6 +27,7 @@ def assert_refused(folder, own, reason):
     assert list(own.iterdir()) == []
 
 
+@pytest.mark.long(reason="starts a Kafka of its own")
 def test_the_directory_of_a_running_or_killed_kafka_is_refused(tmp_path):
     with Kafka() as kafka:
         assert_refused(kafka.log_dir(), tmp_path, "is in use by another process")

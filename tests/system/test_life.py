@@ -87,6 +87,7 @@ def test_a_table_moves_during_a_fault(fault):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.long(reason="costly; CI has test_power_cuts.py")
 def test_a_power_cut_of_all_machines_takes_only_unflushed_writes():
     outcome = check(History(0, Mix(("three_replicas", *CLIENTS, "power_cuts"), 10), ((Step("power_cut_of_all", 1),),)))
     assert outcome.findings == []

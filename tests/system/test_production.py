@@ -115,6 +115,7 @@ class Load:
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.long(reason="costly; CI has the suite `install`, and the tests of init")
 def test_the_page_leads_from_the_package_to_a_rebuilt_cluster(site):
     site.follow("Write the files")
     site.attach_policy()

@@ -9,6 +9,7 @@ from broker import ROOT, die_with_parent
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.long(reason="runs a benchmark")
 def test_no_row_downloads_much_more_than_it_consumes():
     line = [sys.executable, ROOT / "tests/bench/replays.py", "--small"]
     done = subprocess.run(line, text=True, capture_output=True, preexec_fn=die_with_parent)

@@ -1,5 +1,7 @@
 """A broker in a small container replays its history within its memory and its disk cache, and downloads each byte once."""
 
+import pytest
+
 from mounts import SmallDisk
 from replay_history import MIB, History, write_cold
 from replay_steps import producing, replay
@@ -10,6 +12,7 @@ def cache_bytes(broker):
     return sum(file.stat().st_size for file in broker.dir.glob("data/cache/*"))
 
 
+@pytest.mark.long(reason="costly; CI has the tests of downloads in `tiering`")
 def test_a_group_of_thirty_downloads_each_byte_once_beside_a_producer(minio):
     # This is a quarter of 512 partitions with 1 GiB. The group waits for all members, because a rebalance repeats fetches.
     settings = {"strandline.memory.bytes": 256 * MIB, "group.initial.rebalance.delay.ms": None}

@@ -44,6 +44,7 @@ def test_a_cut_only_completes_the_object(name, request, operate):
     assert bulk.replay() == bulk.acknowledged
 
 
+@pytest.mark.long(reason="costly; CI has the tests of parts in `tiering`")
 def test_the_parts_of_a_former_leader_are_aborted(s3, operate):
     site = operate(3, s3.settings() | RARE_CUTS, env=s3.environment()).start()
     site.create("busy", replicas=[1, 2, 3])

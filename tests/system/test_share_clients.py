@@ -3,6 +3,7 @@
 import subprocess
 from functools import partial
 
+import pytest
 from clients import JAVA
 
 from kafka_tools import tool
@@ -23,6 +24,7 @@ def only_row(output):
     return dict(zip(header, row, strict=True))
 
 
+@pytest.mark.long(reason="costly; CI has the Java client that these tools use")
 def test_kafka_share_groups_and_the_console_consumer(queue):
     written = queue.create().subscribe().write(10)
     server, topic = ("--bootstrap-server", queue.brokers.bootstrap), ("--topic", queue.name)

@@ -53,9 +53,9 @@ def assert_never_refused(site, topic, members=1):
     assert topic.replay(members) == topic.acknowledged
 
 
+@pytest.mark.long(reason="costly; CI has single small brokers")
 @pytest.mark.parametrize(
-    ("disk_mib", "mib", "members"),
-    [(192, 600, 5), pytest.param(1024, 10240, 30, marks=[pytest.mark.long, pytest.mark.timeout(1800)])],
+    ("disk_mib", "mib", "members"), [(192, 600, 5), pytest.param(1024, 10240, 30, marks=pytest.mark.timeout(1800))]
 )
 def test_three_small_brokers_take_a_long_history_and_a_group_replays_it(start, store, disk_mib, mib, members):
     site = start(disk_mib, disk_mib, disk_mib)
@@ -82,6 +82,7 @@ def test_producers_that_outrun_the_bucket_are_throttled(start, store, partitions
     assert_never_refused(site, topic)
 
 
+@pytest.mark.long(reason="rare: a small disk, and a backlog")
 def test_a_cut_does_not_compete_with_a_backlog(start, store):
     site = start(64)
     site.alter(None, {"strandline.recovery.interval.ms": DAY_MS})
@@ -138,6 +139,7 @@ def test_followers_roll_where_their_leader_does(start):
     assert leader[-1] == follower[-1]
 
 
+@pytest.mark.long(reason="costly; CI has the throttling of other producers")
 def test_transactions_get_early_cuts(start):
     site = start(None, 96, None)
     site.alter(None, {"strandline.recovery.interval.ms": DAY_MS})

@@ -34,6 +34,7 @@ def amounts(rows):
     return [(row["debit"], row["credit"]) for row in rows]
 
 
+@pytest.mark.long(reason="costly; CI has repairs on one broker")
 def test_three_brokers_repair_a_purged_table_and_one_that_another_writer_has_changed(tmp_path):
     with apache_catalog() as url, Cluster(settings=catalog_settings(url), env=S3Server.environment()) as cluster:
         topic = TableTopic(cluster, "ledger", url, 3, merge_delay_ms=0)

@@ -46,6 +46,7 @@ def scattered(beside):
     return topic
 
 
+@pytest.mark.long(reason="costly; CI has test_table_cells.py")
 def test_records_read_back_equal_before_and_after_a_merge(filled):
     for name, (topic, expected) in filled.items():
         for rows in topic.readings():
