@@ -112,11 +112,19 @@ fn trace_file(name: &str) -> PathBuf {
 
 fn run_process(seed: u64, trace: &Path, level: &str) -> Result<(), String> {
     // Logs and heartbeats have the path, so two runs need the same one.
+    let name = format!("strandline-simulation-{seed}-{level}");
+    let path = Path::new("/dev/shm").join(&name);
+    // A killed run leaves its directory, but not its lock.
+    if File::open(&path).is_ok_and(|left| left.try_lock().is_ok()) {
+        fs::remove_dir_all(&path).unwrap();
+    }
     let files = tempfile::Builder::new()
-        .prefix(&format!("strandline-simulation-{seed}-{level}"))
+        .prefix(&name)
         .rand_bytes(0)
         .tempdir_in("/dev/shm")
         .map_err(|error| error.to_string())?;
+    let lock = File::open(&path).unwrap();
+    lock.lock().unwrap();
     let output = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "histories_keep_all_promises", "--no-capture"])
         .env(SEED, seed.to_string())
