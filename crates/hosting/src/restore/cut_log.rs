@@ -243,6 +243,15 @@ impl CutLoad<'_> {
             chain.set_write_epoch(None);
             recorded?;
         }
+        // The first piece may begin before a DeleteRecords that only the old log knows. The new log
+        // learns of it only after that piece, so no request to the store may come in between.
+        let mut pieces = layout.pieces.iter();
+        let mut trimmed = None;
+        if layout.local_start_offset < log.start().stored_offset()
+            && let Some(piece) = pieces.next()
+        {
+            trimmed = Some(self.cut_store.get_piece(piece).await?);
+        }
         if layout.local_start_offset != log.log_end_offset() {
             log = self.recreate(log, &layout, false).await?;
         }
@@ -254,8 +263,15 @@ impl CutLoad<'_> {
                 && Some(header.partition_leader_epoch) >= end.epoch)
                 .then_some(true),
         };
-        self.append(&log, layout.pieces.iter(), select).await?;
-        // The first piece may begin before a DeleteRecords that only the old log or the chain knew.
+        if let Some(batches) = trimmed {
+            let is_whole = self.append_batches(&log, batches, select).await?;
+            self.delete_before(&log, layout.log_start_offset).await?;
+            if !is_whole {
+                return Ok(log);
+            }
+        }
+        self.append(&log, pieces, select).await?;
+        // The chain may know of a later DeleteRecords than the cut.
         self.delete_before(&log, layout.log_start_offset).await?;
         Ok(log)
     }
@@ -307,26 +323,8 @@ impl CutLoad<'_> {
     ) -> Result<bool, RestoreError> {
         let mut unflushed = 0;
         for piece in pieces {
-            let mut batches = Vec::<Batch>::new();
-            let mut is_whole = true;
-            for batch in self.cut_store.get_piece(piece).await? {
-                let Some(is_wanted) = select(&batch.header()) else {
-                    is_whole = false;
-                    break;
-                };
-                batches.extend(is_wanted.then_some(batch));
-            }
-            let target = Arc::clone(log);
-            on_disk(self.host, self.queued, move |host, _| {
-                target.epochs().forget_empty();
-                for batch in batches {
-                    target
-                        .appender()
-                        .append_as_follower(batch, host.clock.now_ms())?;
-                }
-                Ok(())
-            })
-            .await?;
+            let batches = self.cut_store.get_piece(piece).await?;
+            let is_whole = self.append_batches(log, batches, &mut select).await?;
             unflushed += piece.bytes;
             if unflushed >= FLUSH_BYTES || !is_whole {
                 let target = Arc::clone(log);
@@ -341,6 +339,35 @@ impl CutLoad<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// Does the same for the batches of one piece.
+    async fn append_batches(
+        &self,
+        log: &Arc<Log>,
+        batches: Vec<Batch>,
+        mut select: impl FnMut(&BatchHeader) -> Option<bool>,
+    ) -> Result<bool, RestoreError> {
+        let mut selected = Vec::new();
+        let mut is_whole = true;
+        for batch in batches {
+            let Some(is_wanted) = select(&batch.header()) else {
+                is_whole = false;
+                break;
+            };
+            selected.extend(is_wanted.then_some(batch));
+        }
+        let target = Arc::clone(log);
+        on_disk(self.host, self.queued, move |host, _| {
+            target.epochs().forget_empty();
+            for batch in selected {
+                target
+                    .appender()
+                    .append_as_follower(batch, host.clock.now_ms())?;
+            }
+            Ok(is_whole)
+        })
+        .await
     }
 
     /// Makes the records durable and committed, and deletes those that were deleted at the cut.
