@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -131,20 +132,38 @@ def test_a_confirmed_trim_is_on_the_disks_of_the_followers(operate):
     assert site.offset("payments", wire.EARLIEST) == 10
 
 
-@pytest.mark.expected_lines("ends below its start offset")
-def test_a_trim_after_the_cut_outlasts_the_loss_of_its_segment(operate):
-    site = operate(1, {"strandline.recovery.interval.ms": 30_000}).start()
-    site.create("payments")
+def test_a_trim_does_not_wait_for_an_idle_fetch(operate):
+    site = operate(3, {"replica.fetch.wait.max.ms": 15_000}).start()
+    site.create("payments", replicas=[1, 2, 3])
     site.write("payments", numbered("first"))
-    site.write("payments", numbered("second"))
-    site.cut()
-    assert not site.delete_records("payments", 30)
-    site.kill()
-    for path in (site.disk(1, "log") / "payments-0").glob("*.log"):
-        path.write_bytes(path.read_bytes()[:-1])
-    change_boot_id(site, 1)
-    site.start().await_whole()
-    assert [site.offset("payments", it) for it in (wire.EARLIEST, wire.LATEST)] == [30, 40]
+    # A request has 10 s. Fetches are brief anyway for two seconds after a follower gets a partition.
+    until = time.monotonic() + 4
+    while time.monotonic() < until:
+        site.write("payments", numbered("next"))
+        assert not site.delete_records("payments", -1)
+
+
+@pytest.mark.expected_lines("ends below its start offset")
+def test_a_trim_after_the_cut_outlasts_the_loss_of_its_segment(operate, s3):
+    with FaultyStore(s3) as store:
+        site = operate(1, store.settings() | {"strandline.recovery.interval.ms": 30_000}).start()
+        site.create("payments")
+        site.write("payments", numbered("first"))
+        site.write("payments", numbered("second"))
+        site.cut()
+        assert not site.delete_records("payments", 30)
+        site.kill()
+        for path in (site.disk(1, "log") / "payments-0").glob("*.log"):
+            path.write_bytes(path.read_bytes()[:-1])
+        change_boot_id(site, 1)
+        # Any download can fail, so the trim must be on the disk during each.
+        checkpoint = site.disk(1, "log") / "log-start-offset-checkpoint"
+        saved = []
+        store.hook = lambda request: saved.append(checkpoint.read_text()) if request.method == "GET" else None
+        site.start().await_whole()
+        assert [site.offset("payments", it) for it in (wire.EARLIEST, wire.LATEST)] == [30, 40]
+        assert {"payments 0 30" in it for it in saved} == {True}
+        site.kill()
 
 
 @pytest.mark.parametrize(("trimmed", "is_flushed"), [(10, True), (40, True), (40, False)])

@@ -115,6 +115,8 @@ struct Fetcher {
     leaving: Vec<Key>,
     /// When the partitions last changed.
     changed_at: Option<Instant>,
+    /// Whether a log is saving its start, which the leader needs to confirm DeleteRecords.
+    is_saving_start: bool,
     placement: Placement,
 }
 
@@ -145,6 +147,7 @@ impl Fetcher {
             traffic: Traffic::new(lane.1),
             leaving: Vec::new(),
             changed_at: None,
+            is_saving_start: false,
             placement: Placement::default(),
         }
     }
@@ -249,7 +252,7 @@ impl Fetcher {
         let is_changing = self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
         let max_wait = max_wait
             .into_iter()
-            .chain(is_changing.then_some(BRIEF_WAIT))
+            .chain((is_changing || self.is_saving_start).then_some(BRIEF_WAIT))
             .min();
         let round_bytes = self.link.round_bytes();
         let request = session::request(
@@ -300,6 +303,7 @@ impl Fetcher {
                 self.failed(&partition, &error);
             }
         }
+        self.is_saving_start = false;
         for partition in self.candidates.take_due(self.broker.clock.monotonic_ms()) {
             let position = self.position_to_fetch(&partition, now);
             let key = key(&partition);
@@ -327,10 +331,12 @@ impl Fetcher {
             return None;
         }
         // The position changes once the start is saved, without a response.
-        if partition.log.start().persist_in_background() {
+        let is_saving_start = partition.log.start().persist_in_background();
+        if is_saving_start {
             self.candidates.mark(key(partition));
         }
         let position = Follower::of(partition).position();
+        self.is_saving_start |= is_saving_start && position.is_some();
         if self.pauses.has(partition) {
             return None;
         }

@@ -34,10 +34,27 @@ pub(crate) struct Janitor {
 
 #[derive(Debug, Default)]
 struct TaskQueue {
-    /// The tasks by due time, and then in the order in which they were added.
-    due: BTreeMap<(Instant, u64), Task>,
+    due: Tasks,
+    /// Once due, these come before all others, because a client waits for them.
+    urgent: Tasks,
     count: u64,
     is_stopped: bool,
+}
+
+/// Tasks by due time, and then in the order in which they were added.
+type Tasks = BTreeMap<(Instant, u64), Task>;
+
+impl TaskQueue {
+    fn take_due(&mut self, now: Instant) -> Option<Task> {
+        let firsts = [self.urgent.first_entry(), self.due.first_entry()];
+        let first = firsts.into_iter().flatten().find(|it| it.key().0 <= now)?;
+        Some(first.remove())
+    }
+
+    fn next_time(&self) -> Option<Instant> {
+        let firsts = [self.urgent.keys().next(), self.due.keys().next()];
+        firsts.into_iter().flatten().map(|(at, _)| *at).min()
+    }
 }
 
 impl Janitor {
@@ -70,7 +87,11 @@ impl Janitor {
         }
         inner.count += 1;
         let number = inner.count;
-        inner.due.insert((at, number), task);
+        let tasks = match task {
+            Task::Flush(_, Flush::Start) => &mut inner.urgent,
+            _ => &mut inner.due,
+        };
+        tasks.insert((at, number), task);
         self.ready.wake();
     }
 
@@ -93,6 +114,7 @@ impl Janitor {
         let mut inner = self.inner.lock();
         inner.is_stopped = true;
         inner.due.clear();
+        inner.urgent.clear();
         self.ready.wake();
     }
 
@@ -102,9 +124,8 @@ impl Janitor {
         if inner.is_stopped {
             return Next::End;
         }
-        let task = match inner.due.first_entry() {
-            Some(first) if first.key().0 <= self.clock.instant() => first.remove(),
-            first => return Next::Wait(first.map(|first| first.key().0)),
+        let Some(task) = inner.take_due(self.clock.instant()) else {
+            return Next::Wait(inner.next_time());
         };
         drop(inner);
         task.run();
@@ -140,5 +161,34 @@ fn remove_folder(path: &Path) {
             tracing::warn!(path = %path.display(), %error, "cannot remove a deleted partition");
         }
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::Log;
+
+    #[test]
+    fn a_due_save_of_a_start_overtakes_older_tasks() {
+        let janitor = Janitor::new(Clock::system());
+        let began = janitor.clock.instant();
+        let at = |seconds| began + Duration::from_secs(seconds);
+        let flush = |flush| Task::Flush(Weak::<Log>::new(), flush);
+        janitor.add_at(flush(Flush::Due), at(1));
+        janitor.add_at(flush(Flush::Due), at(2));
+        janitor.add_at(flush(Flush::Start), at(3));
+        janitor.add_at(flush(Flush::Start), at(4));
+        let mut queue = janitor.inner.lock();
+        let mut take = |seconds| match queue.take_due(at(seconds)) {
+            Some(Task::Flush(_, Flush::Start)) => "start",
+            Some(_) => "other",
+            None => "none",
+        };
+        let taken = [0, 1, 3, 3, 3].map(&mut take);
+        assert_eq!(taken, ["none", "other", "start", "other", "none"]);
+        assert_eq!(queue.next_time(), Some(at(4)));
     }
 }

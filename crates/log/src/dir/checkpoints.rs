@@ -15,6 +15,8 @@ use crate::sys;
 /// With this many logs, a checkpoint still fits into a block or two.
 const FEW_LOGS: usize = 64;
 const EARLY_INTERVAL: Duration = Duration::from_secs(1);
+/// Each checkpoint lists all logs, so the pause between two grows with their number.
+const PAUSE_PER_LOG: Duration = Duration::from_micros(100);
 
 /// A checkpoint file and the functions that supply its offsets.
 struct Checkpoint {
@@ -151,16 +153,16 @@ impl DirShared {
         has_time
     }
 
-    /// Returns the time of the next checkpoint that [`Self::has_time_for_checkpoint`] would allow, and
-    /// takes it. All callers until then share it.
+    /// Returns the time of the next checkpoint for which a client may wait. All callers until then share it.
     pub(crate) fn plan_early_checkpoint(&self) -> Instant {
         let now = self.clock.instant();
-        let is_small = self.logs.read().len() <= FEW_LOGS;
+        let logs = u32::try_from(self.logs.read().len()).unwrap_or(u32::MAX);
+        let pause = (PAUSE_PER_LOG * logs).min(EARLY_INTERVAL);
         let mut last = self.early_checkpoint.lock();
         let at = match *last {
             Some(planned) if planned > now => planned,
-            Some(last) if !is_small => now.max(last + EARLY_INTERVAL),
-            _ => now,
+            Some(last) => now.max(last + pause),
+            None => now,
         };
         *last.insert(at)
     }
