@@ -202,3 +202,17 @@ def test_a_disk_that_something_else_has_filled_frees_its_active_segments(start, 
     eventually(lambda: disk.used_percent() < 90 and not node.metric("strandline_full_log_directories"), "free space")
     site.await_whole()
     assert topic.replay() == topic.acknowledged
+
+
+@pytest.mark.expected_lines("disk.* is full", "No space", "this broker is unhealthy")
+def test_a_trim_frees_the_full_disk_of_a_follower(operate):
+    site = operate(3, {"strandline.disk.watermark.percent": 100, "log.retention.check.interval.ms": 1000})
+    with SmallDisk(32) as disk:
+        site.nodes[3].settings["log.dirs"] = disk.path / "log"
+        site.start().create("local", {"remote.storage.enable": "false", "segment.bytes": 4 << 20}, replicas=[1, 2, 3])
+        BulkTopic(site, "local", 1).send(40)
+        assert site.nodes[3].metric("strandline_full_log_directories")
+        assert not site.delete_records("local", -1)
+        eventually(lambda: disk.used_percent() < 50, "free space")
+        site.await_whole()
+        site.kill()

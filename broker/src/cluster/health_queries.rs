@@ -50,6 +50,7 @@ impl PeerBrokers for HealthQueries {
                 Question::Disks
                 | Question::LocalStart(..)
                 | Question::TieredEnd { .. }
+                | Question::LogStart { .. }
                 | Question::CallBack(_) => (&self.quick, TIMEOUT),
             };
             let answer = peers

@@ -25,7 +25,7 @@ pub use crate::peers::{Answer, NoAnswer, PeerBrokers, Question, SpaceRequest};
 use crate::repair::peer_requests;
 use crate::tiering::copying;
 use crate::tiering::disk_pressure::leaders;
-pub use full_follower::learn_tiered_end;
+pub use full_follower::{learn_log_start, learn_tiered_end};
 
 /// Starts watching the disks, the store and the network. `peer_brokers` reaches the other brokers.
 pub fn start(host: &Host, peer_brokers: Arc<dyn PeerBrokers>, shutdown: &Shutdown) {
@@ -79,11 +79,17 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
             committed,
         } => {
             let led = host.replicas.by_id(topic_id, index).ok();
-            Answer::TieredEnd(
-                led.and_then(|partition| {
-                    full_follower::answer(&partition, leader_epoch, committed)
-                }),
-            )
+            let tiered_end = |led: Arc<_>| full_follower::tiered_end(&led, leader_epoch, committed);
+            Answer::TieredEnd(led.and_then(tiered_end))
+        }
+        Question::LogStart {
+            partition: (topic_id, index),
+            leader_epoch,
+            committed,
+        } => {
+            let led = host.replicas.by_id(topic_id, index).ok();
+            let log_start = |led: Arc<_>| full_follower::log_start(&led, leader_epoch, committed);
+            Answer::LogStart(led.and_then(log_start))
         }
         Question::Relieve(follower, request) => {
             Answer::Blocked(leaders::answer(host, follower, request))

@@ -27,6 +27,15 @@ pub enum Question {
         /// The epoch and the end of the follower's committed records, which its log must have too.
         committed: Option<(LeaderEpoch, Offset)>,
     },
+    /// The start of a partition that it leads.
+    LogStart {
+        /// The topic and the partition's index.
+        partition: (TopicId, i32),
+        /// The epoch in which it leads.
+        leader_epoch: LeaderEpoch,
+        /// The epoch and the end of the follower's committed records, which its log must have too.
+        committed: (LeaderEpoch, Offset),
+    },
     /// Whether it can call this broker.
     CallBack(BrokerId),
     /// That call.
@@ -92,6 +101,8 @@ pub enum Answer {
     LocalStart(Option<Offset>),
     /// See [`Question::TieredEnd`].
     TieredEnd(Option<Offset>),
+    /// See [`Question::LogStart`].
+    LogStart(Option<Offset>),
     /// See [`Question::CallBack`], [`Question::Ping`] and [`Question::TakeCut`]. `false` also answers
     /// [`Question::Batches`] if the log cannot be read now.
     Reached(bool),

@@ -1,4 +1,4 @@
-//! Frees the full disks of followers as their leaders upload the records. Rules: R-22.
+//! Frees the full disks of followers as their leaders upload or delete the records. Rules: R-22.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -23,13 +23,20 @@ pub(super) async fn free(broker: &Arc<Broker>) {
             let leader = Follower::of(&partition)
                 .leader_to_follow()
                 .map(|leader| leader.0);
-            if !partition.log.disk().is_full() || silent.contains(&leader) {
+            let is_tiered = partition.config().remote_storage_enable;
+            // A leader of the last release refuses only the question about the start.
+            let asked = (leader, is_tiered);
+            if !partition.log.disk().is_full() || silent.contains(&asked) {
                 continue;
             }
-            match health::learn_tiered_end(&partition).await {
+            let learned = match is_tiered {
+                true => health::learn_tiered_end(&partition).await,
+                false => health::learn_log_start(&partition).await.map(|()| None),
+            };
+            match learned {
                 Ok(Some(position)) => restart::ask(&partition, &position, None),
                 Ok(None) => {}
-                Err(_) => silent.extend([leader]),
+                Err(_) => silent.extend([asked]),
             }
         }
     }

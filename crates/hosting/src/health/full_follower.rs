@@ -1,4 +1,4 @@
-//! Lets a follower free a full disk. It cannot fetch, so it asks its leader which records are tiered.
+//! Lets a follower free a full disk. It cannot fetch, so it asks its leader which records are tiered or deleted.
 //!
 //! **Consistency**: the answer covers only local records that the leader's log has too. A whole log
 //! goes only through a follower's restart, which compares it with the bucket (H-5).
@@ -60,16 +60,60 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
     }))
 }
 
+/// Follows the leader's DeleteRecords in a partition that is not tiered.
+///
+/// # Errors
+/// Fails if the leader gives no answer.
+pub async fn learn_log_start(partition: &Partition) -> Result<(), NoAnswer> {
+    let log = &partition.log;
+    let follower = Follower::of(partition);
+    let committed = log.high_watermark();
+    let (Some(followed), Some(peer_brokers), Some(last_epoch)) = (
+        follower.leader_to_follow(),
+        partition.broker_context.health.peer_brokers.get(),
+        log.epochs().history().latest_before(committed),
+    ) else {
+        return Ok(());
+    };
+    if committed <= log.log_start_offset() {
+        return Ok(());
+    }
+    let (leader, leader_epoch) = followed;
+    let question = Question::LogStart {
+        partition: partition.identity(),
+        leader_epoch,
+        committed: (last_epoch, committed),
+    };
+    if let Answer::LogStart(Some(start)) = peer_brokers.ask(leader, question).await? {
+        follower.adopt_start(followed, start.min(committed));
+    }
+    Ok(())
+}
+
 /// Returns a leader's tiered end, unless its log lacks a follower's `committed` records.
-pub(super) fn answer(
+pub(super) fn tiered_end(
     partition: &Partition,
     leader_epoch: LeaderEpoch,
     committed: Option<(LeaderEpoch, Offset)>,
 ) -> Option<Offset> {
-    let has_records = committed.is_none_or(|(epoch, offset)| {
-        let end = partition.log.epochs().end_offset_for(epoch);
-        end.epoch == epoch && end.end_offset >= offset
-    });
+    let has_records = committed.is_none_or(|committed| has_records(partition, committed));
     let tiered_end = Leader::of(partition).end_for_followers();
     tiered_end.filter(|_| has_records && partition.term_epoch() == Some(leader_epoch))
+}
+
+/// Returns a leader's start, unless its log lacks a follower's `committed` records.
+pub(super) fn log_start(
+    partition: &Partition,
+    leader_epoch: LeaderEpoch,
+    committed: (LeaderEpoch, Offset),
+) -> Option<Offset> {
+    let start = partition.log.start();
+    let is_valid = start.is_known() && has_records(partition, committed);
+    let offset = is_valid.then(|| start.stored_offset());
+    offset.filter(|_| partition.term_epoch() == Some(leader_epoch))
+}
+
+fn has_records(partition: &Partition, (epoch, offset): (LeaderEpoch, Offset)) -> bool {
+    let end = partition.log.epochs().end_offset_for(epoch);
+    end.epoch == epoch && end.end_offset >= offset
 }

@@ -406,6 +406,20 @@ impl<'p> Follower<'p> {
         Ok(())
     }
 
+    /// Raises the log start without a fetch. Does nothing if the role has changed or is busy.
+    pub(crate) fn adopt_start(self, followed: (BrokerId, LeaderEpoch), start: Offset) {
+        let partition = self.partition;
+        if let Some(_role) = partition.try_keep_role()
+            && self.leader_to_follow() == Some(followed)
+            && start > partition.log.start().stored_offset()
+            && !set_aside::may_have_other_records(partition)
+            // It fails only if the log is closed.
+            && partition.log.start().advance_to(start).is_ok()
+        {
+            partition.configure(None);
+        }
+    }
+
     /// Waits until the log is written up to `end`, the write fails, or the role ends.
     pub async fn written_up_to(self, end: Offset) {
         if self.partition.log.written_end_offset() >= end {

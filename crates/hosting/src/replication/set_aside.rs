@@ -38,6 +38,11 @@ fn has_returned(partition: &Partition) -> bool {
         .may_be_unique(partition.identity())
 }
 
+/// Returns `true` if only a fetch can show whether the leader's offsets name this log's records.
+pub(super) fn may_have_other_records(partition: &Partition) -> bool {
+    has_returned(partition) || has_missed_rewind(partition)
+}
+
 /// Returns `true` for a returned log of which the bucket has no copy. A restore has continued such a
 /// partition after its old records.
 fn is_only_copy(partition: &Partition) -> bool {
