@@ -17,10 +17,11 @@ def store(s3):
         yield distant
 
 
+@pytest.mark.long(reason="costly; CI has test_send_ahead.py")
 @pytest.mark.parametrize(
     ("interval_ms", "mib", "partitions"),
     # A partition is busy from 500 kB/s. A slow machine reaches that only with one.
-    [(2000, 120, 1), pytest.param(None, 2000, 3, marks=[pytest.mark.long, pytest.mark.timeout(1800)])],
+    [(2000, 120, 1), pytest.param(None, 2000, 3, marks=pytest.mark.timeout(1800))],
 )
 def test_busy_partitions_are_uploaded_once_and_a_rebuild_has_them(store, operate, interval_ms, mib, partitions):
     site = operate(3, {**dict.fromkeys(SHORT_WAITS), **store.settings(), INTERVAL: interval_ms}).start()

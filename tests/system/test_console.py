@@ -265,6 +265,7 @@ def test_keys_and_headers_are_exact_and_an_export_uses_what_the_form_shows(tab, 
     expect(found).to_have_text(["471", "8471"])
 
 
+@pytest.mark.long(reason="costly; CI has the ordinary use of these screens")
 def test_a_long_result_keeps_its_start_and_a_date_includes_its_day(tab, data):
     data.run("topics create days --partitions 1 --set retention.ms=-1")
     february_ms = 1_706_745_600_000
@@ -556,6 +557,7 @@ def test_hostile_names_and_records_stay_text(tab, data):
     expect(tab.link("..")).to_be_visible()
 
 
+@pytest.mark.long(reason="costly; CI has the ordinary use of these screens")
 def test_the_keyboard_is_enough(tab):
     keyboard = tab.page.keyboard
 
@@ -589,6 +591,7 @@ def test_the_keyboard_is_enough(tab):
     expect(tab.page.locator("html")).to_have_css("color-scheme", "dark")
 
 
+@pytest.mark.long(reason="costly; CI has the ordinary use of these screens")
 def test_a_search_keeps_each_key_at_any_pace(tab):
     page, typed = tab.page, ""
     page.clock.install(time=0)
@@ -631,6 +634,7 @@ def test_a_hidden_tab_does_not_poll_and_an_old_request_is_dropped(tab):
 
 
 @pytest.mark.expected_lines(*EXPECTED_AFTER_FAULTS)
+@pytest.mark.long(reason="costly; CI has the ordinary use of these screens")
 def test_every_screen_works_while_a_broker_is_dead(browser, cluster):
     data = load(cluster.start())
     data.run("topics create lonely --partitions 3 --replication-factor 1")

@@ -46,7 +46,7 @@ def check(history):
     [
         pytest.param(0, marks=pytest.mark.long(reason="rare: an outage of the store, and the loss of all disks")),
         1,
-        2,
+        pytest.param(2, marks=pytest.mark.long(reason="costly; CI has [1] and the simulation")),
         pytest.param(3, marks=pytest.mark.long(reason="test_clients.py covers a disconnect")),
     ],
 )
